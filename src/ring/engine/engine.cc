@@ -32,13 +32,18 @@ void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome ou
 }
 
 base::Result<void> force_recovery(Node& node) {
+  if (node.refill.force()) {
+    return {};
+  }
   // Forcing gives up a missing replica's data, and not its vote.
   if (const std::string cause = advise_on_lost_majority(node);
       !cause.empty() && node.context.state.is_whole()) {
     return refusal("forcing the recovery cannot help: " + cause);
   }
   if (node.condition() != Condition::Recovering && node.logs.obstacle().empty()) {
-    return refusal("this node is not recovering");
+    return refusal(node.context.state.doubt().exists()
+                       ? "forcing cannot help yet: " + node.refill.notices().front().text
+                       : "this node is not recovering");
   }
   // A node that its peers do not know would count as complete without having copied anything.
   if (const std::string cause = node.phases.disagreement(); !cause.empty()) {

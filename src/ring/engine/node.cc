@@ -59,7 +59,8 @@ Condition Node::condition() const {
     const bool has_left = standing == Standing::Left && status_exchange.is_departure_known();
     return has_left ? Condition::Left : Condition::Leaving;
   }
-  if (state.complete != state.owned || (directory.is_on() && logs.is_catching_up())) {
+  const bool is_incomplete = state.complete != state.owned || context.state.is_withdrawn();
+  if (is_incomplete || (directory.is_on() && logs.is_catching_up())) {
     return Condition::Recovering;
   }
   return state.has_adopted ? Condition::Serving : Condition::Adopting;
@@ -71,7 +72,9 @@ void Node::run_jobs(bool has_news) {
   if (is_full) {
     context.members.step();
     status_exchange.step();
+    bypass_watch.step();
   }
+  context.clock_watch.step();
   protocol.step();
   failover.step();
   fence.step();
@@ -80,6 +83,7 @@ void Node::run_jobs(bool has_news) {
     dispatcher.step();
     transport.step();
   }
+  refill.step();
   recovery.step();
   pressure.step(is_full);
   anti_entropy.step();
@@ -132,6 +136,9 @@ void Node::on_store_ready() {
 
 void Node::extend_status(NodeId receiver, NodeStatus& status) {
   protocol.extend(receiver, status);
+  if (status.tail) {
+    bypass_watch.extend(*status.tail);
+  }
   if (status.log) {
     status.log->unreached = transport.unreached();
     status.log->ranges = logs.statuses();

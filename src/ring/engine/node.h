@@ -29,12 +29,14 @@
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/bypass_watch.h"
 #include "ring/engine/repair/handover.h"
 #include "ring/engine/repair/hint_sender.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/recovery.h"
+#include "ring/engine/repair/refill.h"
 #include "ring/engine/repair/sweeper.h"
 #include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/repair/unrepairable_keys.h"
@@ -88,6 +90,8 @@ struct Node final : private JobRunner,
   Recovery recovery{context, phases, replica, puller};
   TombstonePressure pressure{context};
   AntiEntropy anti_entropy{context, unrepairable, puller, recovery, logs, pressure};
+  BypassWatch bypass_watch{context};
+  Refill refill{context, logs};
   Handover handover{context, replica, logs, [this] { return owner_.request_departure(); }};
   Sweeper sweeper{context, replica, puller, logs, pressure};
 
@@ -132,6 +136,9 @@ struct Node final : private JobRunner,
   }
   void on_store_opened(std::span<const StoredHardState> hard_states,
                        std::vector<StoredReplica> reloaded) override;
+  bool has_lost_entries(std::span<const StoredHardState> hard_states) override {
+    return logs.has_lost_entries(hard_states);
+  }
   void on_store_wiped() override;
   void on_store_ready() override;
   void on_new_incarnation(const Incarnation& incarnation) override {

@@ -146,8 +146,8 @@ ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_co
     return ring::ReplicaHealth::Missing;
   }
   const NodeState& state = is_self ? node.context.state.get() : status->state;
-  if ((state.complete != state.owned || node.directory.is_copying(id)) &&
-      rack_count > kPullBeforeUseRacksMax) {
+  const bool is_whole = is_self ? node.context.state.is_whole() : state.complete == state.owned;
+  if ((!is_whole || node.directory.is_copying(id)) && rack_count > kPullBeforeUseRacksMax) {
     return ring::ReplicaHealth::Missing;
   }
   return node.context.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
@@ -181,7 +181,7 @@ std::string peer_obstacle(const Node& node) {
     if (!node.context.peers.is_responsive(id)) {
       return node.context.name(id) + " has stopped answering; check its machine and the network";
     }
-    if (status->is_stopping) {
+    if (status->is_stopping && !status->doubt().exists()) {
       return node.context.name(id) + " is starting or stopping; wait for it";
     }
     if (node.context.peers.in_step(id) == nullptr) {
@@ -330,8 +330,10 @@ Routing routing_of(const Node& node) {
     const bool is_whole = id == node.context.self()
                               ? node.context.state.is_whole() && !node.context.members.is_excluded()
                               : status != nullptr && status->state.complete == status->state.owned;
-    if (!is_whole || node.directory.is_copying(id) || node.context.peers.refuses_writes(id) ||
-        member.entry.standing != Standing::Member) {
+    const bool may_be_wrong = node.directory.is_copying(id) ||
+                              node.context.peers.refuses_writes(id) ||
+                              node.context.peers.is_doubted(id);
+    if (!is_whole || may_be_wrong || member.entry.standing != Standing::Member) {
       routing.incomplete.push_back(id);
     }
     if (member.entry.standing != Standing::Left) {
@@ -387,6 +389,12 @@ Report report_of(const Node& node) {
                 .hints = node.context.hints.counters(),
                 .store = node.context.state.figures(),
                 .ordering = report_ordering(node)};
+  // Any other obstacle goes first, because it may be what a refill waits for.
+  const std::vector<Notice> doubts = node.refill.notices();
+  if (report.blocked_by.empty() && !doubts.empty()) {
+    report.blocked_by = doubts.front().text;
+  }
+  report.notices.insert(report.notices.end(), doubts.begin(), doubts.end());
   if (node.context.state.is_full() && report.store.write_refusal.empty()) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }

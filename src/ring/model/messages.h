@@ -61,9 +61,13 @@ struct StatusTail {
   Stamp saved_synced{};      // NodeState::synced, as far as the sender's store has recorded it.
   Mark mark{};               // The latest that the sender's store has confirmed to this process.
   std::vector<RangeTail> ranges{};
+  Doubt doubt{};
+  std::vector<NodeId> bypassers{};  // As in DoubtState.
+  bool knows_of_bypass = false;     // The sender's process has found itself among some bypassers.
 
   static auto fields(auto& self) {
-    return std::tie(self.needs_purge, self.saved_synced, self.mark, self.ranges);
+    return std::tie(self.needs_purge, self.saved_synced, self.mark, self.ranges, self.doubt,
+                    self.bypassers, self.knows_of_bypass);
   }
 };
 

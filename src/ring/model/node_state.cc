@@ -18,7 +18,7 @@ bool decode_state(Decoder& decoder, std::uint8_t format, NodeState& state) {
     is_read = decoder.get(state.members);
   }
   if (is_read && format >= 4) {
-    is_read = decoder.get(state.tail.emplace());
+    is_read = decoder.get(state.tail.emplace()) && decoder.get(state.doubts);
   }
   return is_read;
 }
@@ -43,7 +43,8 @@ std::uint8_t format_of(const NodeState& state) {
 
 bool has_valid_fields(const NodeState& state) {
   const bool has_known_phases = state.phase <= Phase::Enforced && state.log.phase <= LogPhase::On &&
-                                state.ordering.stage <= Ordering::Stage::Complete;
+                                state.ordering.stage <= Ordering::Stage::Complete &&
+                                state.doubts.own.is_well_formed();
   const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
                                 state.outgoing.is_well_formed();
   const bool has_valid_members = is_well_formed(state.roster) &&
@@ -79,7 +80,10 @@ std::string serialize(const NodeState& state) {
   if (format >= 3) {
     encoder.put(state.members);
   }
-  encoder.put(state.tail);
+  if (format >= 4) {
+    encoder.put(state.tail);
+    encoder.put(state.doubts);
+  }
   encoder.put(hash_bytes(bytes));
   return bytes;
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "core/base/result.h"
+#include "ring/model/doubt.h"
 #include "ring/model/log_state.h"
 #include "ring/model/member_list.h"
 #include "ring/model/place_set.h"
@@ -62,6 +63,7 @@ struct NodeState {
   ListState members{};             // From format 3 on.
   /// Only in format 4. It is set for good once all members have offered protocol 4.
   std::optional<StateTail> tail{};
+  DoubtState doubts{};  // It follows the tail in format 4, and is otherwise only in memory.
 
   static auto fields(auto& self) {
     return std::tie(self.owner, self.phase, self.incarnation, self.epoch, self.synced, self.horizon,

@@ -42,6 +42,7 @@ struct NodeStatus {
   /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.
   std::optional<StatusTail> tail{};
 
+  Doubt doubt() const noexcept { return tail ? tail->doubt : Doubt{}; }
   /// Whether the sender no longer works with nodes that lack protocol 2.
   bool has_switched() const noexcept { return log_phase.value_or(LogPhase::Off) != LogPhase::Off; }
 };

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "ring/model/client_ports.h"
+#include "ring/model/doubt.h"
 #include "ring/model/store_figures.h"
 #include "ring/topology/replica_counts.h"
 #include "ring/topology/ring.h"
@@ -69,6 +70,7 @@ struct Counters {
   std::uint64_t value_bytes = 0;
   std::uint64_t purged = 0;
   std::uint64_t store_resets = 0;
+  std::array<std::uint64_t, kDoubtReasonNames.size()> refills{};  // By DoubtReason.
   std::uint64_t content_mismatches = 0;
   /// Writes that arrived after a newer one, and versions that a pull replaced before its source had
   /// seen them in a round. Either may have lost to a concurrent write.
@@ -166,6 +168,7 @@ struct Notice {
     Certificate,
     Settings,
     SharedStore,
+    Doubt,
   };
 
   Kind kind = Kind::Stranger;
@@ -174,9 +177,9 @@ struct Notice {
   std::string text{};  // A sentence with the host, the problem and the way out.
 };
 
-inline constexpr std::array<std::string_view, 9> kNoticeNames = {
-    "foreign_store", "stranger",    "replaced", "proposed",    "stale_seeds",
-    "tls",           "certificate", "settings", "shared_store"};
+inline constexpr std::array<std::string_view, 10> kNoticeNames = {
+    "foreign_store", "stranger",    "replaced", "proposed",     "stale_seeds",
+    "tls",           "certificate", "settings", "shared_store", "doubt"};
 
 struct Report {
   std::string name{};

@@ -279,6 +279,7 @@ struct StoreOpening {
   /// The store would be intact, except that a server has restarted with its files.
   bool has_reloaded = false;
   bool takes_pieces = false;  // Otherwise it rejects stage().
+  bool was_bypassed = false;  // It is not intact because a write has not passed through the ring.
 };
 
 class StoreListener {
@@ -357,6 +358,13 @@ class Store {
   virtual void check_wipe(Done<FlushRefusals> done) = 0;
   /// Removes all data and records, including those of every earlier call, then acts like save().
   virtual void wipe(std::string_view state, Done<StoreOutcome> done) = 0;
+
+  /// Closes the store, possibly within the call, and opens it again without records and hard
+  /// states. The keys stay, except that a store with damaged files sets those aside and opens
+  /// empty. It also works while the store is closed.
+  virtual void begin_refill(bool is_damaged) = 0;
+  /// Deletes the files that begin_refill() has set aside.
+  virtual void end_refill() {}
 };
 
 }  // namespace kvferry::convergence

@@ -36,6 +36,11 @@ struct StoreFigures {
   /// Why the store cannot list its keys, and what an operator can do; empty if it can.
   std::string scan_refusal{};
   std::vector<ServerProcess> processes{};  // Only of memcached servers.
+  bool is_damaged = false;  // Some of its data has failed a checksum, or cannot be read.
+  /// It has had keys with an expiry time that a step of the wall clock can change.
+  bool has_expiring_keys = false;
+  /// How far that clock is ahead of this machine's, once that is known.
+  std::optional<std::int64_t> clock_lead_ms{};
 };
 
 }  // namespace kvferry::convergence

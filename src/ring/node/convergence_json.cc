@@ -22,6 +22,7 @@ using convergence::MemberReport;
 using convergence::Report;
 using ReplicaRole = convergence::RangeReplicaReport::Role;
 using RepairedKeys = decltype(convergence::Counters::repaired_keys);
+using Refills = decltype(convergence::Counters::refills);
 
 // Each visit_fields() lists the members of one JSON object, for both the writer and the reader.
 
@@ -37,6 +38,13 @@ template <typename Visitor>
 void visit_fields(Visitor& visit, RepairedKeys& keys) {
   for (std::size_t cause = 0; cause < keys.size(); ++cause) {
     visit(convergence::kRepairCauseNames.at(cause), keys.at(cause));
+  }
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, Refills& refills) {
+  for (std::size_t reason = 0; reason < refills.size(); ++reason) {
+    visit(convergence::kDoubtReasonNames.at(reason), refills.at(reason));
   }
 }
 
@@ -67,6 +75,7 @@ void visit_fields(Visitor& visit, convergence::Counters& counters) {
   visit.if_present("log_copies", counters.log_copies);
   visit.if_present("log_gaps", counters.log_gaps);
   visit.if_present("stored_replies", counters.stored_replies);
+  visit.if_present("refills", counters.refills);
 }
 
 template <typename Visitor>

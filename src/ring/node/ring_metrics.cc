@@ -278,7 +278,7 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "The generation of the list of members; 0 while the ring has no id"},
         {notice_counts, "", "kvferry_ring_notices",
          "Hosts that `kvferry ring status` names: `foreign_store`, `stranger`, `replaced`, "
-         "`proposed`, `stale_seeds`, `tls`, `certificate`, `settings` or `shared_store`",
+         "`proposed`, `stale_seeds`, `tls`, `certificate`, `settings`, `shared_store` or `doubt`",
          "kind"},
         {notice_texts, "notices"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",
@@ -310,6 +310,14 @@ MetricValue repaired_keys(const Counters& counters) {
   MetricParts parts(counters.repaired_keys.size());
   for (std::size_t i = 0; i < parts.size(); ++i) {
     parts[i] = {std::string(convergence::kRepairCauseNames.at(i)), counters.repaired_keys.at(i)};
+  }
+  return parts;
+}
+
+MetricValue refills(const Counters& counters) {
+  MetricParts parts(counters.refills.size());
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    parts[i] = {std::string(convergence::kDoubtReasonNames.at(i)), counters.refills.at(i)};
   }
   return parts;
 }
@@ -348,6 +356,8 @@ constexpr auto kConvergenceCounters = metric_table<Counters>(
         {field<&Counters::purged>, "purged", "kvferry_ring_purged_total", "Purged tombstones"},
         {field<&Counters::store_resets>, "store_resets", "kvferry_ring_store_resets_total",
          "Detected losses of the store's data"},
+        {refills, "refills", "kvferry_ring_refills_total",
+         "Refills of a replica in doubt: `clock`, `lost_entries`, `bypass` or `damage`", "reason"},
         {field<&Counters::content_mismatches>, "content_mismatches",
          "kvferry_ring_content_mismatches_total", "Keys whose replicas differed at one version"},
         {field<&Counters::adopted_keys>, "adopted_keys", "kvferry_ring_adopted_keys_total",

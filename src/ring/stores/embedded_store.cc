@@ -213,7 +213,12 @@ class EmbeddedTableStore final : public TableStore {
 
   void report(const EmbeddedFigures& found) {
     note_own_clock(context());
-    report_figures(*listener_, found.figures, 1);
+    // Stored items follow a steady clock, but a new expiry time is converted by the wall clock. The
+    // store does not count the items that have one.
+    StoreFigures figures = found.figures;
+    figures.has_expiring_keys = figures.items != 0;
+    figures.clock_lead_ms = 0;
+    report_figures(*listener_, std::move(figures), 1);
   }
 
   StoreListener* listener_ = nullptr;

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <map>
 #include <optional>
 #include <utility>
@@ -188,6 +189,18 @@ class PoolStore final : public NodeStore {
     store(state, true, std::move(done));
   }
 
+  void begin_refill(bool is_damaged) override {
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).begin_refill(is_damaged);
+    }
+    close_members("the node refills it from the other replicas");
+  }
+  void end_refill() override {
+    for (std::size_t i = 0; i < members_.size(); ++i) {
+      group_->server(i).end_refill();
+    }
+  }
+
  private:
   enum class Stage : std::uint8_t { Starting, Open, Closed };
 
@@ -304,6 +317,12 @@ class PoolStore final : public NodeStore {
       sum.bytes += part.bytes;
       sum.limit_bytes += part.limit_bytes;
       sum.evictions += part.evictions;
+      sum.is_damaged = sum.is_damaged || part.is_damaged;
+      sum.has_expiring_keys = sum.has_expiring_keys || part.has_expiring_keys;
+      if (part.clock_lead_ms &&
+          std::abs(*part.clock_lead_ms) >= std::abs(sum.clock_lead_ms.value_or(0))) {
+        sum.clock_lead_ms = part.clock_lead_ms;
+      }
       if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {
         sum.item_bytes_max = part.item_bytes_max;
         sum.earlier_item_bytes_max = part.earlier_item_bytes_max;
@@ -391,6 +410,7 @@ class PoolStore final : public NodeStore {
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
+      merged.was_bypassed = merged.was_bypassed || opening.was_bypassed;
       merged.has_flash = merged.has_flash || opening.has_flash;
       merged.databases.intersect(opening.databases);
       merged.is_volatile = opening.is_volatile;

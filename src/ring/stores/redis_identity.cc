@@ -210,7 +210,7 @@ void RedisIdentity::on_identified(Replies replies) {
   const std::uint64_t saved_flushes = saved.run_id == found.run_id ? saved.flushes : 0;
   const bool is_flushed =
       shows_flush(run_id_ == found.run_id ? flushes_ : saved_flushes, found.flushes) ||
-      saved.data_db != found.data_db;
+      saved.data_db != found.data_db || must_drop_records_;
   const bool shows_no_loss =
       saved.is_intact && !is_flushed && !link_.has_seen_loss && link_.spoiled_keys.empty();
   found.is_intact = shows_no_loss && saved.run_id == found.run_id;
@@ -309,6 +309,7 @@ void RedisIdentity::finish_opening(const RedisState& found, std::string value, b
   confirmed_value_ = std::move(value);
   link_.has_seen_loss = !is_settled;
   refused_state_.reset();
+  must_drop_records_ = false;
   link_.spoiled_keys.clear();
   link_.allows_evalsha = true;
   link_.allows_mset = link_.allows_hmget = true;
@@ -329,6 +330,8 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
                        .bytes = info_number(info, "used_memory"),
                        .limit_bytes = info_number(info, "maxmemory"),
                        .evictions = info_number(info, "evicted_keys")};
+  // A step of the clock may already have removed the last expiring key.
+  figures.has_expiring_keys = link_.has_expiring_keys || info_number(info, "expired_keys") != 0;
   if (link_.is_full) {
     figures.write_refusal = "the server's memory is full; delete keys, or raise maxmemory";
   } else if (!link_.write_ban.empty()) {

@@ -52,6 +52,7 @@ class RedisIdentity {
   /// Removes all data and records, and then saves `state`.
   void wipe(std::string_view state, Store::Done<StoreOutcome> done);
 
+  void drop_records_at_opening() noexcept { must_drop_records_ = true; }
   const std::string& format() const noexcept { return opening_.format; }
 
  private:
@@ -96,6 +97,7 @@ class RedisIdentity {
   bool syncs_writes_ = false;
   bool forbids_config_ = false;
   bool is_checking_ = false;
+  bool must_drop_records_ = false;
   std::uint64_t wipes_at_check_ = 0;
   bool has_warned_of_policy_ = false;
 };

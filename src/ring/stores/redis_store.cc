@@ -1,7 +1,9 @@
 // The store of one Redis or Valkey server, which keeps the records in a database of their own.
 #include <algorithm>
+#include <cstdlib>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -191,6 +193,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     link_.recent.clear();
     identity_.wipe(state, std::move(done));
   }
+  void begin_refill(bool /*is_damaged*/) override { identity_.drop_records_at_opening(); }
 
  private:
   void on_session_started() override {
@@ -216,8 +219,22 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   void on_measured(const StoreFigures& figures, std::int64_t unix_ms, base::Millis error) {
     if (unix_ms != 0) {
       note_clock(link_.context, unix_ms, error);
+      note_lead(unix_ms, error);
     }
-    listener_->on_store_measured(figures);
+    StoreFigures with_clock = figures;
+    with_clock.clock_lead_ms = clock_lead_ms_;
+    listener_->on_store_measured(with_clock);
+  }
+
+  /// Skips a reading that is too rough, or that may be from before a step of this machine's clock.
+  /// Either would look like a step of the server's.
+  void note_lead(std::int64_t unix_ms, base::Millis error) {
+    const std::int64_t own_ms = millis_on<std::chrono::system_clock>();
+    const std::int64_t base_ms = own_ms - millis_on<std::chrono::steady_clock>();
+    const std::int64_t moved_ms = base_ms - std::exchange(own_base_ms_, base_ms).value_or(base_ms);
+    if (error + base::Millis(std::abs(moved_ms)) <= kClockTolerance / 2) {
+      clock_lead_ms_ = unix_ms - own_ms;
+    }
   }
 
   /// Claims the databases of keys that are written. If the server lacks one, this closes the store
@@ -325,6 +342,8 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
 
   StoreListener* listener_ = nullptr;
+  std::optional<std::int64_t> clock_lead_ms_;  // As in StoreFigures.
+  std::optional<std::int64_t> own_base_ms_;    // This machine's wall clock minus its steady clock.
   net::Task flush_;
   RedisLink link_;
   RedisReads reads_;

@@ -72,6 +72,8 @@ class ServerStore : public Store {
   void browse(const KeyQuery& query, Done<Browsed> done) override;
   /// Fails the outstanding operations, and opens again later.
   virtual void close(std::string_view reason) = 0;
+  /// Only prepares the next opening. The caller closes the store.
+  void begin_refill(bool is_damaged) override = 0;
   /// Applies new settings that move no key. This part is server number `index` of `place`.
   virtual void update(const StorePlace& place, std::size_t index) = 0;
   /// Returns the error with which a read-only server refuses all writes, or "".

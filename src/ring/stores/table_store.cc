@@ -425,6 +425,9 @@ std::size_t TableStore::append_unsettled_deletes(std::string& out) const {
 }
 
 StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, bool has_flash) {
+  if (std::exchange(must_drop_records_, false)) {
+    on_emptied();
+  }
   unsettled_keys_.clear();
   std::vector<StoredHardState> hard_states;
   hard_states.reserve(hard_states_.size());

@@ -43,6 +43,7 @@ class TableStore : public ServerStore {
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) final;
   void list(std::uint32_t segment, Done<Listing> done) final;
   void save(std::string_view state, Done<StoreOutcome> done) final;
+  void begin_refill(bool /*is_damaged*/) final { must_drop_records_ = true; }
 
  protected:
   /// Both arguments must outlive the store.
@@ -144,6 +145,7 @@ class TableStore : public ServerStore {
   std::uint64_t reserved_bytes_ = 0;
   std::string state_;
   bool is_intact_ = false;
+  bool must_drop_records_ = false;  // At the next opening.
   std::vector<std::string> unsettled_keys_;
   std::map<std::uint64_t, std::string> hard_states_;
   ChannelGate gate_;

@@ -8,6 +8,7 @@ add_executable(convergence_sim_test
   fake_network.cc
   fake_store.cc
   fake_store_limits.cc
+  fake_store_doubt.cc
   fake_store_log.cc
   fake_store_pieces.cc
   faults.cc
@@ -25,12 +26,14 @@ add_executable(convergence_sim_test
   serial_history.cc
   simulation.cc
   stage.cc
+  store_faults.cc
   traps.cc
   workload.cc
   workload_compound.cc
   availability_test.cc
   compound_test.cc
   convergence_sim_test.cc
+  doubt_test.cc
   failover_test.cc
   files_test.cc
   fork_test.cc

@@ -132,7 +132,7 @@ void FakeStore::enqueue(std::unique_ptr<Call> call) {
 
 void FakeStore::execute_call(std::uint64_t id) {
   const auto found = calls_.find(id);
-  if (found == calls_.end() || connection_ != Connection::Open) {
+  if (found == calls_.end() || connection_ != Connection::Open || meets_damage(*found->second)) {
     return;
   }
   Call& call = *found->second;
@@ -211,6 +211,7 @@ void FakeStore::try_to_open() {
     loop_.after(run_.up_to(kReopenDelayMax), [this] { try_to_open(); });
     return;
   }
+  prepare_opening();
   connection_ = Connection::Open;
   const StoreImage& image = server_.image;
   StoreOpening opening{.state = image.state,
@@ -226,7 +227,6 @@ void FakeStore::try_to_open() {
     opening.hard_states.push_back({slot, bytes});
   }
   run_.trace(server_.name + (image.is_intact ? " opens its store" : " opens a changed store"));
-  report_limits();
   listener_->on_store_opened(std::move(opening));
 }
 

@@ -56,6 +56,13 @@ struct StoreServer {
   bool is_slow = false;
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   double stall_chance = 0;      // Of each call, and again of its reply.
+  // Of store_faults.h.
+  std::uint16_t damaged_stripes = 0;
+  bool has_expiring_keys = false;
+  bool follows_wall_clock = false;
+  bool has_wrong_data = false;  // Some values differ from what their versions stand for.
+  std::optional<StoreImage> set_aside{};
+  unsigned refills = 0;
 
   StoreLimits limits{};
 
@@ -83,6 +90,10 @@ class FakeStore final : public Store {
   void disconnect();
   /// Drops the outstanding callbacks, after the process has died.
   void abandon();
+  /// Reports the store's figures now.
+  void measure();
+  /// Finds any damage, as a pass over all checksums does.
+  void verify();
 
   void open(StoreListener& listener) override;
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override;
@@ -106,6 +117,8 @@ class FakeStore final : public Store {
   void save(std::string_view state, Done<StoreOutcome> done) override;
   void check_wipe(Done<FlushRefusals> done) override;
   void wipe(std::string_view state, Done<StoreOutcome> done) override;
+  void begin_refill(bool is_damaged) override;
+  void end_refill() override { server_.set_aside.reset(); }
 
  private:
   /// Callbacks run in the order of execution if their calls share a stripe of segments.
@@ -143,6 +156,9 @@ class FakeStore final : public Store {
   void complete(std::uint64_t id, bool has_failed);
   void fail_outstanding();
   void try_to_open();
+  void prepare_opening();
+  /// Closes the store if the call needs a damaged block.
+  bool meets_damage(const Call& call);
 
   base::Micros latency();
   Stripes stripes_of(std::span<const std::string> keys) const;
@@ -159,7 +175,6 @@ class FakeStore final : public Store {
   Written write_now(const OwnedWrite& write);
 
   // These apply the StoreLimits.
-  void report_limits();
   void slow_down(const LogWork& work, std::span<const std::string> keys);
   void watch_slow_work(base::SteadyTime end);
   /// Returns whether the keys have broken the connection.
@@ -182,6 +197,8 @@ class FakeStore final : public Store {
   unsigned segment_bits_;
   StoreListener* listener_ = nullptr;
   Connection connection_ = Connection::Closed;
+  std::optional<bool> refill_sets_aside_;  // Set until the next opening.
+  bool has_met_damage_ = false;
   std::map<std::uint64_t, std::unique_ptr<Call>> calls_;
   std::uint64_t next_id_ = 0;
   std::set<std::string> changing_keys_;

@@ -12,13 +12,6 @@ constexpr base::Millis kStoreTimeout{5'000};
 
 }  // namespace
 
-void FakeStore::report_limits() {
-  const StoreLimits& limits = server_.limits;
-  const std::uint64_t bytes = limits.is_nearly_full ? 1 : 0;
-  listener_->on_store_measured(
-      {.bytes = bytes, .limit_bytes = bytes, .item_bytes_max = limits.item_bytes_max});
-}
-
 void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys) {
   const StoreLimits& limits = server_.limits;
   if (std::ranges::count(keys, limits.slow_key) == 0) {

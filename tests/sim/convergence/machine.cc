@@ -23,6 +23,10 @@ std::optional<NodeState> Machine::saved_state() const {
 
 bool Machine::has_all_writes(bool may_copy) const {
   std::optional<NodeState> state = saved_state();
+  if (server.damaged_stripes != 0 || server.has_wrong_data ||
+      (state && state->doubts.own.exists())) {
+    return false;
+  }
   if (!state || state->complete.empty() || !state->complete.contains(state->owned)) {
     return false;
   }
@@ -180,7 +184,7 @@ void Process::on_change(const std::string& key, const Entry& before, const Entry
     run_.fail(machine_.node.name + " discards version " + describe(before.version) + " of " + key +
               ", which it knew to be committed");
   }
-  if (after.version.is_zero() || is_volatile(key)) {
+  if (after.version.is_zero() || is_volatile(key) || machine_.server.has_wrong_data) {
     return;
   }
   const Content& first =

@@ -7,6 +7,7 @@
 #include "tests/sim/convergence/forks.h"
 #include "tests/sim/convergence/mistakes.h"
 #include "tests/sim/convergence/simulation.h"
+#include "tests/sim/convergence/store_faults.h"
 #include "tests/sim/convergence/traps.h"
 #include "tests/sim/convergence/workload.h"
 
@@ -165,6 +166,42 @@ class RandomRun {
     if (!run_.has_failed()) {
       check_lists(run_, cluster_);
     }
+    simulation_.probe();
+    simulation_.stop_all();
+  }
+
+  /// One store goes wrong in a way that only its own node can notice, most often the leader's.
+  void play_doubt() {
+    simulation_.start_all();
+    simulation_.await_serving();
+    choose_mixture();
+    // A second store that may have lost writes would make a majority, which needs the operator.
+    std::ranges::replace(faults_, Fault::StoreRestartIntact, Fault::StoreOutage);
+    const bool is_clock = run_.chance(0.5);
+    if (is_clock) {
+      // A replica that the ring cannot do without serves what it has, which the promises exclude.
+      faults_ = {Fault::Scrub, Fault::SlowLink};
+    }
+    follow_wall_clocks(cluster_, is_clock);
+    disturb(Millis(50), 4);
+    const Millis length(1'500);
+    run_.world().after(run_.up_to(length / 2), [this, is_clock] {
+      Machine* const leader = run_.chance(0.6) ? cluster_.leader() : nullptr;
+      Machine& machine = leader != nullptr ? *leader : cluster_.any_member();
+      if (cluster_.changing_member != nullptr || !cluster_.may_lose_data(machine)) {
+        return;
+      }
+      machine.has_lost_data = true;
+      if (is_clock) {
+        step_clock(run_, machine, kHourMs);
+        run_.world().after(Millis(100) + run_.up_to(Millis(600)),
+                           [this, &machine] { step_clock(run_, machine, -kHourMs); });
+      } else {
+        damage_blocks(run_, machine, run_.up_to(Millis(600)));
+      }
+    });
+    disturb(length, 16);
+    simulation_.settle();
     simulation_.probe();
     simulation_.stop_all();
   }
@@ -443,6 +480,19 @@ std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguar
   racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play_fork(static_cast<Fork>(run.below(kForkCount)));
+  return run.violation();
+}
+
+std::string run_random_doubt(std::uint64_t seed, Statistics& statistics) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
+  layout.settings.protocol = kTailProtocol;
+  layout.keeps_records = true;
+  for (std::vector<std::size_t>& racks : layout.datacenters) {
+    racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
+  }
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play_doubt();
   return run.violation();
 }
 

@@ -138,7 +138,8 @@ class BrowseService::PageReading final : public std::enable_shared_from_this<Pag
     const LogDirectory& directory = service_.directory_;
     const bool lags =
         directory.is_on() && std::ranges::any_of(directory.layout()->ranges, is_behind);
-    return node_.state.get().complete.contains(request_.places) && !lags;
+    return node_.state.get().complete.contains(request_.places) && !lags &&
+           !node_.state.is_withdrawn();
   }
 
   Kind first_kind() const {
@@ -214,7 +215,7 @@ void BrowseService::await_completeness(const PlaceSet& places, StepDone done) {
   const auto is_doubtful = [&](const Range& range) {
     return is_wanted(range) && may_lack_unordered_writes(range);
   };
-  if (!node_.state.get().complete.contains(places) ||
+  if (!node_.state.get().complete.contains(places) || node_.state.is_withdrawn() ||
       std::ranges::any_of(node_.layout().ranges(), is_doubtful)) {
     done(false);
     return;

@@ -15,7 +15,9 @@ Acceptor::Acceptor(NodeContext& node, const LocalReplica& replica, Recovery& rec
 
 void Acceptor::admit(std::span<const std::string> keys, base::Callback<void(Admission)> done) {
   const Range* const range = node_.layout().common_range(keys);
-  if (!node_.state.is_ready() || range == nullptr || !range->is_own) {
+  node_.clock_watch.check();
+  const bool has_store = node_.state.is_ready() && !node_.state.is_withdrawn();
+  if (!has_store || range == nullptr || !range->is_own) {
     done(Admission::None);
   } else if (std::ranges::all_of(
                  keys, [&](const std::string& key) { return replica_.is_complete(key); })) {
@@ -33,12 +35,14 @@ void Acceptor::admit(std::span<const std::string> keys, base::Callback<void(Admi
 /// has lost data, or that doubts its copy, therefore abstains, even if that happened just now.
 Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
                     std::uint64_t generation, bool is_granted, const Stamp& bound) {
+  node_.clock_watch.check();
   const Range* const range = node_.layout().common_range(keys);
   const auto is_fit = [&](const std::string& key) {
     return (admission == Admission::Pulled || replica_.is_complete(key)) &&
            (!replica_.is_suspect(key) || !node_.settings.has(Safeguard::NoVoteWhenSuspect));
   };
-  const bool is_admitted = admission >= Admission::Pulled && node_.state.is_current(generation);
+  const bool is_admitted = admission >= Admission::Pulled && node_.state.is_current(generation) &&
+                           !node_.state.is_withdrawn();
   const bool is_owner = range != nullptr && range->is_own;
   if (!is_admitted || !is_owner || !std::ranges::all_of(keys, is_fit)) {
     return {.bound = bound};

@@ -26,7 +26,7 @@ inline constexpr base::Millis kPromiseAgeMax{10'000};
 
 /// On what grounds a replica takes part in an operation.
 enum class Admission : std::uint8_t {
-  None,        // It does not own the keys, or has no store.
+  None,        // It does not own the keys, has no store, or has withdrawn.
   Recovering,  // It applies writes, but does not vote.
   Pulled,      // It is recovering, but has just copied these keys, and votes.
   Complete,

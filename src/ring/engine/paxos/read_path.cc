@@ -33,9 +33,10 @@ class NearestRead final : public ClientRequest {
     for (const Owner& owner : layout_->range_of(request_.keys.front()).owners) {
       owners_.push_back(owner.id);
     }
-    // A replica that refuses writes or is copying may be far behind, so it is asked last.
+    // A replica that refuses writes, copies or doubts its store may be wrong, so it is asked last.
     std::ranges::stable_partition(owners_, [this](NodeId id) {
-      return !node_.peers.refuses_writes(id) && !logs_.is_copying(id);
+      return !node_.peers.refuses_writes(id) && !logs_.is_copying(id) &&
+             !node_.peers.is_doubted(id);
     });
     next_ = 0;
     is_anyone_down_ = false;

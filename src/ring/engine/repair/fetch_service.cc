@@ -36,9 +36,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   void load_wave(std::size_t count) {
-    if (!node_.state.is_current(generation_) ||
-        (request_.leader && !request_.leader->ballot.is_zero() &&
-         !is_source_for(*request_.leader))) {
+    const bool is_for_log = request_.leader && !request_.leader->ballot.is_zero();
+    if (!node_.state.is_current(generation_) || node_.state.is_withdrawn() ||
+        (is_for_log && !is_source_for(*request_.leader))) {
       respond_(nullptr);
       return;
     }
@@ -79,7 +79,11 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   void take(std::size_t index, Loaded loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];
-    if (loaded.outcome == StoreOutcome::Failed || replica_.is_suspect(wanted.key)) {
+    const bool is_unreadable = loaded.outcome == StoreOutcome::Rejected &&
+                               node_.state.figures().is_damaged &&
+                               loaded.item.version >= wanted.version;
+    if (loaded.outcome == StoreOutcome::Failed || is_unreadable ||
+        replica_.is_suspect(wanted.key)) {
       fetched.outcome = Fetched::Outcome::Unavailable;
       return;
     }

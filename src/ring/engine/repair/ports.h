@@ -3,6 +3,7 @@
 // Threads: one.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,12 @@ class WriteObserver {
 /// This node's replicas of the logs, whose keys repair must not change behind their backs.
 class LocalLogs {
  public:
+  enum class Role : std::uint8_t {
+    Behind,
+    Current,  // Its data is exactly that of a position in the log, or the ring has no logs.
+    Leader,
+  };
+
   /// Whether the ring orders its writes in logs.
   virtual bool has_logs() const = 0;
   /// Whether each own range has a leader, and this node has all but its latest entries.
@@ -32,6 +39,7 @@ class LocalLogs {
   virtual bool leads(const LeaderTerm& term) const = 0;
   /// Whether the owner is a current replica of the range's log, or the ring has no logs.
   virtual bool is_followed_by(NodeId owner, const Range& range) const = 0;
+  virtual Role role_of(NodeId owner, const Range& range) const = 0;
   /// Whether repair may install a version that a log has given. Otherwise only its leader supplies
   /// one, so that a version that was rolled back cannot spread.
   virtual bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) = 0;

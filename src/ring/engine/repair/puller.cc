@@ -227,7 +227,9 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     const bool has_local_trace = local.is_present() || !local.version.is_zero();
     const bool is_below_horizon =
         !reply_.horizon.is_zero() && local.version.stamp <= reply_.horizon;
-    return is_source_reliable && source_has_nothing && has_local_trace && is_below_horizon;
+    const bool is_stale =
+        is_below_horizon || (options_.rights->erases_unversioned && local.version.is_zero());
+    return is_source_reliable && source_has_nothing && has_local_trace && is_stale;
   }
 
   bool is_better(const std::string& key, const KeyState& local, const Fetched& fetched) const {
@@ -241,6 +243,9 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     if (theirs != local.version) {
       return theirs > local.version &&
              (!theirs.is_logged() || puller_.may_install_logged(key, options_));
+    }
+    if (options_.rights != nullptr && options_.rights->is_last_resort) {
+      return false;
     }
     const bool has_value =
         fetched.item.is_present() ||
@@ -454,7 +459,9 @@ bool Puller::is_too_large(const Record& record) const {
 }
 
 bool Puller::may_install_logged(std::string_view key, const PullOptions& options) const {
-  return logs_.may_install_logged(key, options.cause, options.rights != nullptr);
+  const bool is_recovery = options.rights != nullptr;
+  return !(is_recovery && options.rights->is_last_resort) &&
+         logs_.may_install_logged(key, options.cause, is_recovery);
 }
 
 void Puller::note_erasing(NodeId source, std::string_view reason, std::size_t keys) {

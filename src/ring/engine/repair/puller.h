@@ -38,6 +38,11 @@ struct RecoveryRights {
   /// Here no replica is complete, so any source counts as one whose store is not older than the
   /// horizon.
   PlaceSet trusts{};
+  /// The source also decides about keys without a version while the horizon is still zero.
+  bool erases_unversioned = false;
+  /// The source doubts its store, and a better one exists. It supplies only the unordered writes
+  /// that the better one has missed, because the log's leader has all others.
+  bool is_last_resort = false;
 };
 
 /// A pull on behalf of a log, which may therefore install the versions that logs have given.

@@ -52,9 +52,16 @@ void Recovery::begin(RecoveryPlan plan) {
                                    .generation = node_.state.generation(),
                                    .ring_hash = node_.layout().hash(),
                                    .is_forced = is_forced_});
+  // Sources that have adopted their keys have a version for each. A key that has none after a
+  // refill was written past the ring or never committed, and an adoption would spread it.
+  run_->erases_unversioned = node_.state.doubt().stage == Doubt::Stage::Refilling &&
+                             run_->plan.have_sources_adopted && run_->plan.trusts.empty();
   for (const RecoveryPlan::Step& step : run_->plan.steps) {
-    run_->rights.push_back(std::make_shared<const RecoveryRights>(RecoveryRights{
-        .erases = step.erases ? step.places : PlaceSet(), .trusts = run_->plan.trusts}));
+    run_->rights.push_back(std::make_shared<const RecoveryRights>(
+        RecoveryRights{.erases = step.erases ? step.places : PlaceSet(),
+                       .trusts = run_->plan.trusts,
+                       .erases_unversioned = run_->erases_unversioned,
+                       .is_last_resort = step.is_last_resort}));
   }
   last_run_ = run_;
   run_step(RunPtr(run_));
@@ -66,11 +73,12 @@ bool Recovery::is_valid(const Run& run) const {
 
 void Recovery::run_step(const RunPtr& run) {
   round_ = {};
-  if (!is_valid(*run)) {
+  const bool has_run_all = run->step == run->plan.steps.size();
+  if (!is_valid(*run) || (has_run_all && run->has_gap)) {
     fail();
     return;
   }
-  if (run->step == run->plan.steps.size()) {
+  if (has_run_all) {
     refill_from(run, node_.state.opening().has_records ? 0 : node_.records.segment_count());
     return;
   }
@@ -89,7 +97,11 @@ void Recovery::run_step(const RunPtr& run) {
   options.uses_digests = source->state.owned.contains(step.places);
   options.progress = &round_;
   run_round(node_, puller_, step.source, std::move(options), [this, run](bool is_complete) {
-    if (is_complete || run->is_forced) {
+    // The next source may supply the keys that a damaged one cannot read. The run fails all the
+    // same, and the next one no longer needs those keys.
+    const bool goes_on = node_.peers.is_doubted(run->plan.steps[run->step].source);
+    if (is_complete || run->is_forced || goes_on) {
+      run->has_gap = run->has_gap || !(is_complete || run->is_forced);
       ++run->step;
       run_step(run);
     } else {
@@ -106,7 +118,8 @@ bool Recovery::may_have_unversioned_keys() const {
 /// its records, and a round cannot find that, because it compares only versions.
 void Recovery::refill_from(const RunPtr& run, std::uint32_t first_segment) {
   if (first_segment >= node_.records.segment_count()) {
-    if (!run->plan.horizon.is_zero() && may_have_unversioned_keys()) {
+    const bool erases = !run->plan.horizon.is_zero() || run->erases_unversioned;
+    if (erases && may_have_unversioned_keys()) {
       scan_from(run, {});
     } else {
       finish(run);
@@ -239,7 +252,8 @@ void Recovery::finish(const RunPtr& run) {
   KVF_CHECK(is_valid(*run));
   const RecoveryPlan& plan = run->plan;
   NodeState& state = node_.state.edit();
-  const bool has_scanned_all = !plan.horizon.is_zero() && state.outgoing.empty();
+  const bool has_scanned_all =
+      (!plan.horizon.is_zero() || run->erases_unversioned) && state.outgoing.empty();
   const bool is_clean = plan.trusts.empty() && plan.have_sources_adopted &&
                         (has_scanned_all || !may_have_unversioned_keys());
   state.has_adopted = is_clean && (state.has_adopted || state.complete.empty());

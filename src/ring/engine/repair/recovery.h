@@ -61,6 +61,8 @@ class Recovery {
     std::uint64_t ring_hash = 0;
     std::size_t step = 0;
     bool is_forced = false;
+    bool erases_unversioned = false;  // As in RecoveryRights.
+    bool has_gap = false;             // A round with a damaged source has failed.
   };
   using RunPtr = std::shared_ptr<Run>;
   /// Which of the keys that it is given pull_keys() asks for.

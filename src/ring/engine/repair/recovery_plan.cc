@@ -124,6 +124,8 @@ class RecoveryPlanner {
   }
 
   void add_steps(const Range& range) {
+    std::ranges::stable_partition(
+        sources_, [this](NodeId source) { return !node_.peers.is_doubted(source); });
     const auto first_complete =
         std::ranges::find_if(sources_, [this](NodeId source) { return is_complete(source); });
     const bool has_complete_source = first_complete != sources_.end();
@@ -131,7 +133,9 @@ class RecoveryPlanner {
     for (const NodeId source : sources_) {
       const NodeState& state = usable(source)->state;
       const bool is_whole = is_complete(source);
-      step_of(source, source == judge).places.add(missing_);
+      const bool is_last_resort =
+          has_complete_source && !node_.peers.is_doubted(judge) && node_.peers.is_doubted(source);
+      step_of(source, source == judge, is_last_resort).places.add(missing_);
       plan_.floor = std::max(plan_.floor, state.ceiling);
       plan_.horizon = is_whole ? std::max(plan_.horizon, state.horizon) : plan_.horizon;
       plan_.have_sources_adopted = plan_.have_sources_adopted && state.has_adopted;
@@ -142,15 +146,17 @@ class RecoveryPlanner {
     }
   }
 
-  RecoveryPlan::Step& step_of(NodeId source, bool erases) {
+  RecoveryPlan::Step& step_of(NodeId source, bool erases, bool is_last_resort) {
     const auto step = std::ranges::find_if(plan_.steps, [&](const RecoveryPlan::Step& one) {
-      return one.source == source && one.erases == erases;
+      return one.source == source && one.erases == erases && one.is_last_resort == is_last_resort;
     });
     if (step != plan_.steps.end()) {
       return *step;
     }
-    plan_.steps.push_back(
-        {.source = source, .incarnation = usable(source)->state.incarnation, .erases = erases});
+    plan_.steps.push_back({.source = source,
+                           .incarnation = usable(source)->state.incarnation,
+                           .erases = erases,
+                           .is_last_resort = is_last_resort});
     return plan_.steps.back();
   }
 

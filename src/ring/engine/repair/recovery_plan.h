@@ -26,6 +26,7 @@ struct RecoveryPlan {
     PlaceSet places{};
     /// The source decides what was purged at these places. It is the first complete one, if any is.
     bool erases = false;
+    bool is_last_resort = false;  // As in RecoveryRights.
   };
 
   /// Those that erase come first, so that a later source can still supply what they removed.

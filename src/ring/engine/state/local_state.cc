@@ -5,6 +5,7 @@
 
 #include "core/base/check.h"
 #include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/placement.h"
 #include "ring/engine/state/ports.h"
 #include "ring/members/members.h"
 
@@ -18,7 +19,7 @@ bool has_kept_all_writes(const NodeState& stored, const StoreOpening& opening) {
 
 void report_unusable_state(const NodeRuntime& node, bool is_of_another_node) {
   node.log(base::LogLevel::Warning, is_of_another_node
-                                        ? "the store was used by another node, or with another hash"
+                                        ? "the store was used by another node"
                                         : "the node's state in the store is damaged");
 }
 
@@ -49,12 +50,20 @@ void LocalState::on_store_opened(StoreOpening opening) {
   const bool is_own = stored && stored->owner == state_.owner;
   const bool had_id = members_.list().version.ring_id != 0;
   opening.is_intact = opening.is_intact || (is_own && has_kept_all_writes(*stored, opening));
+  // Such a store's data is that of an earlier position, as after a restart from older files.
+  const bool has_lost_entries =
+      is_own && opening.is_intact && host_.has_lost_entries(opening.hard_states);
+  opening.is_intact = opening.is_intact && !has_lost_entries;
+  opening.has_reloaded = opening.has_reloaded || has_lost_entries;
   // Another volume may have taken the store's place while this process ran.
   opening.is_intact = opening.is_intact && (!is_own || members_.traces().is_latest(*stored));
   const bool is_intact = is_own && opening.is_intact;
   if (!members_.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
                                 opening.has_records)) {
     on_store_closed("it belongs to another ring");
+    return;
+  }
+  if (stored && !is_own && refuse_other_placement(*stored, opening)) {
     return;
   }
   if (is_own && !had_id && members_.list().exists()) {
@@ -81,7 +90,10 @@ void LocalState::on_store_opened(StoreOpening opening) {
   has_loaded_ = true;
   if (!is_intact) {
     node_.counters.store_resets += static_cast<std::uint64_t>(was_known);
-    lose_data(was_known ? "the store has restarted, was flushed or was replaced" : "");
+    lose_data(was_known && !doubt().exists()
+                  ? "the store has restarted, was flushed or was replaced"
+                  : "");
+    follow_loss(has_lost_entries);
   }
   state_.syncs_writes = opening_.syncs_writes;
   host_.on_store_opened(opening_.hard_states, reloaded_replicas(stored, is_own, opening_));
@@ -92,12 +104,70 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
 }
 
+/// The keys are intact, but most would be on the wrong node of their rack, where no request finds
+/// them. The node saves nothing in a closed store, so the right file makes it whole again.
+bool LocalState::refuse_other_placement(const NodeState& stored, const StoreOpening& opening) {
+  const std::string setting =
+      opening.has_records
+          ? find_changed_placement(stored, node_.self(), node_.layout().ring().options())
+          : "";
+  if (!setting.empty()) {
+    on_store_closed("its keys were placed with " + setting +
+                    ", unlike in this node's file; correct the file, or to change the setting, "
+                    "restore a backup of the ring into empty stores");
+  }
+  return !setting.empty();
+}
+
+/// Enters the stage Refilling if the store that has just opened no longer has the data in question.
+void LocalState::follow_loss(bool has_lost_entries) {
+  Doubt& own = edit().doubts.own;
+  if (own.awaits_refill()) {
+    if (opening_.has_records || figures_.is_damaged) {
+      return;
+    }
+  } else if (has_lost_entries || opening_.was_bypassed) {
+    raise_doubt(has_lost_entries ? DoubtReason::LostEntries : DoubtReason::Bypass);
+  } else {
+    return;
+  }
+  own.stage = Doubt::Stage::Refilling;
+  ++node_.counters.refills.at(static_cast<std::size_t>(own.reason));
+}
+
+void LocalState::raise_doubt(DoubtReason reason) {
+  Doubt& own = edit().doubts.own;
+  own = {.stage = Doubt::Stage::Withdrawn,
+         .reason = own.awaits_refill() ? std::max(own.reason, reason) : reason};
+  doubted_at_ = node_.environment.now();
+  node_.log(base::LogLevel::Warning, "the node doubts its replica; see `kvferry ring status`",
+            {{"reason", kDoubtReasonNames.at(static_cast<std::size_t>(reason))}});
+  node_.announce();
+}
+
+void LocalState::set_withdrawn(bool is_withdrawn) {
+  KVF_CHECK(doubt().awaits_refill());
+  if (is_withdrawn != this->is_withdrawn()) {
+    edit().doubts.own.stage = is_withdrawn ? Doubt::Stage::Withdrawn : Doubt::Stage::Needed;
+    node_.announce();
+  }
+}
+
+void LocalState::end_doubt(std::string_view cause) {
+  edit().doubts.own = {};
+  node_.log(base::LogLevel::Notice, "the node trusts its replica again", {{"reason", cause}});
+  node_.announce();
+}
+
 /// Takes over the stored state. The store's data is as old as that state, so its epoch and horizon
 /// apply again.
 void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
   const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
+  const Doubt doubt = state_.doubts.own;
   state_ = stored;
+  // The store may have closed before it could save a doubt.
+  state_.doubts.own = doubt.awaits_refill() ? doubt : stored.doubts.own;
   // Other parts have these, and each Status would copy them.
   state_.roster.clear();
   state_.members = {};
@@ -147,7 +217,14 @@ void LocalState::on_store_closed(std::string_view reason) {
 
 void LocalState::on_store_measured(const StoreFigures& figures) {
   const bool is_changed = figures.write_refusal.empty() != figures_.write_refusal.empty();
+  const bool was_damaged = figures_.is_damaged;
   figures_ = figures;
+  const bool doubts_for_damage = doubt().awaits_refill() && doubt().reason == DoubtReason::Damage;
+  if (figures.is_damaged && !was_damaged) {
+    raise_doubt(DoubtReason::Damage);
+  } else if (!figures.is_damaged && was_damaged && doubts_for_damage && is_ready()) {
+    end_doubt("all its data is readable again");
+  }
   if (!is_changed) {
     return;
   }

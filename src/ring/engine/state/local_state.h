@@ -64,7 +64,19 @@ class LocalState final : public StoreListener {
   bool is_full() const;
   void note_full();
   /// Whether the replica votes for everything that it owns.
-  bool is_whole() const { return is_ready() && state_.complete == state_.owned; }
+  bool is_whole() const { return is_ready() && !is_withdrawn() && state_.complete == state_.owned; }
+  /// Whether this process has accepted a store as its own.
+  bool has_loaded() const noexcept { return has_loaded_; }
+
+  // The stages of doubt are drawn in ring/model/doubt.h, and repair/refill.h moves through them.
+  const Doubt& doubt() const noexcept { return state_.doubts.own; }
+  bool is_withdrawn() const noexcept { return doubt().stage == Doubt::Stage::Withdrawn; }
+  base::SteadyTime doubted_at() const noexcept { return doubted_at_; }
+  /// Withdraws the replica at once.
+  void raise_doubt(DoubtReason reason);
+  /// Moves between the stages Withdrawn and Needed. REQUIRES: doubt().awaits_refill().
+  void set_withdrawn(bool is_withdrawn);
+  void end_doubt(std::string_view cause);
 
   /// Changes whenever what an operation has read from the store may no longer hold.
   std::uint64_t generation() const noexcept { return generation_; }
@@ -101,6 +113,9 @@ class LocalState final : public StoreListener {
  private:
   enum class Stage : std::uint8_t { Unknown, Closed, Wiping, Ready };
 
+  /// Closes a store whose keys were placed with other settings, and returns whether it did.
+  bool refuse_other_placement(const NodeState& stored, const StoreOpening& opening);
+  void follow_loss(bool has_lost_entries);
   void load(const NodeState& stored);
   void review_epoch(NodeId id, const NodeStatus& peer);
   void enter_epoch(const Stamp& epoch, NodeId peer);
@@ -120,6 +135,7 @@ class LocalState final : public StoreListener {
   StoreFigures figures_;
   base::LogThrottle refusal_throttle_;
   base::SteadyTime full_until_{};
+  base::SteadyTime doubted_at_{};
   std::string closed_reason_;
   Stage stage_ = Stage::Unknown;
   std::uint64_t generation_ = 0;
@@ -131,7 +147,7 @@ class LocalState final : public StoreListener {
   std::vector<Done> save_waiters_;
   std::vector<Done> flush_waiters_;
   bool has_loaded_ = false;
-  bool is_borrowed_ = false;  // The store has the state of a node with another name or hash.
+  bool is_borrowed_ = false;  // The store has the state of a node with another name.
   bool is_dirty_ = false;
   bool is_saving_ = false;
   bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.

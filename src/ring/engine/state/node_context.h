@@ -9,6 +9,7 @@
 
 #include <utility>
 
+#include "ring/engine/state/clock_watch.h"
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/messenger.h"
 #include "ring/engine/state/node_runtime.h"
@@ -38,6 +39,7 @@ struct NodeContext : NodeRuntime {
         state(*this, members, ports.state_host),
         records(*this, state),
         peers(*this, members, state),
+        clock_watch(*this, state, peers),
         silence(*this, peers),
         status_schedule(*this, peers, ports.status_sender),
         messenger(*this, state, peers, silence, status_schedule, ports.handler) {}
@@ -52,6 +54,7 @@ struct NodeContext : NodeRuntime {
   LocalState state;
   RecordIndex records;
   Peers peers;
+  ClockWatch clock_watch;
   SilenceWatch silence;
   StatusSchedule status_schedule;
   Messenger messenger;

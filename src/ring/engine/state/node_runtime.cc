@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "ring/engine/state/placement.h"
+
 namespace kvferry::convergence {
 namespace {
 
 /// Background work may run this far ahead of its rate, so that small steps need no timer.
 constexpr base::Millis kPaceBurst{50};
-
-std::uint64_t hash_placement(const ring::RingOptions& options) {
-  return hash_bytes(encode(options.hash) + encode(options.distribution) + options.hash_tag);
-}
 
 }  // namespace
 

@@ -70,6 +70,11 @@ bool Peers::refuses_writes(NodeId id) const {
   return id == node_.self() ? state_.is_full() : known != nullptr && known->is_full;
 }
 
+bool Peers::is_doubted(NodeId id) const {
+  const NodeStatus* const known = status(id);
+  return id == node_.self() ? state_.doubt().exists() : known != nullptr && known->doubt().exists();
+}
+
 bool Peers::can_reach(const Range& range, const Demand& demand) const {
   std::uint32_t racks = 0;
   std::uint32_t available = 0;

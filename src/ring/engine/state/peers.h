@@ -73,6 +73,8 @@ class Peers {
   bool is_responsive(NodeId id) const;
   /// Whether the node's store is known to be full or read-only, so that it may miss writes.
   bool refuses_writes(NodeId id) const;
+  /// Whether the node is known to doubt its store.
+  bool is_doubted(NodeId id) const;
   /// Whether enough owners are up and have their stores.
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.

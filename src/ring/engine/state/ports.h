@@ -36,6 +36,8 @@ class LocalStateHost {
   /// of date.
   virtual void on_store_opened(std::span<const StoredHardState> hard_states,
                                std::vector<StoredReplica> reloaded) = 0;
+  /// Whether a log's position in these hard states is below one that the store has confirmed.
+  virtual bool has_lost_entries(std::span<const StoredHardState> hard_states) = 0;
   /// A flush has emptied the store.
   virtual void on_store_wiped() = 0;
   virtual void on_store_ready() = 0;

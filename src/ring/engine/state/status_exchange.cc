@@ -15,8 +15,9 @@ bool is_well_formed(const Status& status) {
   constexpr std::int64_t kUnixMsMax = std::int64_t{1} << 46;
   const NodeState& state = status.state;
   const bool has_valid_time = status.unix_ms >= 0 && status.unix_ms < kUnixMsMax;
-  const bool has_known_states =
-      status.condition <= Condition::Left && state.phase <= Phase::Enforced;
+  const bool has_known_states = status.condition <= Condition::Left &&
+                                state.phase <= Phase::Enforced &&
+                                (!status.tail || status.tail->doubt.is_well_formed());
   const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
                                 state.outgoing.is_well_formed();
   return has_valid_time && has_known_states && has_valid_places && is_well_formed(state.roster);
@@ -280,6 +281,7 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
 }
 
 Status StatusExchange::compose(NodeId receiver) {
+  node_.clock_watch.check();
   const LocalState& local = node_.state;
   NodeStatus status{.clock = node_.clock.next(),
                     .unix_ms = node_.environment.unix_ms(),
@@ -298,6 +300,9 @@ Status StatusExchange::compose(NodeId receiver) {
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   status.state.phase = phases_.announced();
+  if (local.is_withdrawn()) {
+    status.state.complete = {};  // Peers of any release then neither read nor recover from it.
+  }
   const Peer* const peer = node_.peers.find(receiver);
   const bool has_roster = peer != nullptr && peer->status.has_value() &&
                           peer->status->members_hash == status.members_hash;
@@ -306,7 +311,7 @@ Status StatusExchange::compose(NodeId receiver) {
   }
   status.offers_tail = node_.settings.protocol >= kTailProtocol;
   if (status.offers_tail && peer != nullptr && peer->offers_tail) {
-    status.tail.emplace();
+    status.tail.emplace().doubt = local.doubt();
   }
   observer_.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);
@@ -480,6 +485,10 @@ void StatusExchange::step_departure() {
     is_departure_known_ = true;
     node_.log(base::LogLevel::Notice, "this node has left the ring, and can be stopped");
   }
+}
+
+bool StatusExchange::avoids_leading() const noexcept {
+  return is_stopping_ || is_arriving_ || node_.state.doubt().awaits_refill();
 }
 
 void StatusExchange::set_stopping(bool is_stopping) {

@@ -56,8 +56,9 @@ class StatusExchange final : public StatusSender {
   /// Reports to the peers whether this node is stopping and should lead no more updates.
   void set_stopping(bool is_stopping);
   bool is_stopping() const noexcept { return is_stopping_; }
-  /// Whether the node is stopping, or has just started and some peer has not connected to it yet.
-  bool avoids_leading() const noexcept { return is_stopping_ || is_arriving_; }
+  /// Whether the node is stopping, doubts its store, or has just started and some peer has not
+  /// connected to it yet.
+  bool avoids_leading() const noexcept;
   bool has_announced_drain() const;
   /// Whether the other members know that this node has left, so that it may be stopped.
   bool is_departure_known() const noexcept { return is_departure_known_; }

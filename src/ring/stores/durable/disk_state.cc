@@ -85,7 +85,9 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
   if (!header) {
     return std::nullopt;
   }
-  if (!is_disk_trusted(transaction)) {
+  const bool is_trusted = is_disk_trusted(transaction);
+  const bool was_bypassed = !is_trusted && header->is_intact;
+  if (!is_trusted) {
     header->is_intact = false;
     transaction.put_record(kHeaderRecordKey, wrap_state(*header));
     transaction.put_record(kTrustRecordKey, {});
@@ -96,7 +98,8 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
                       .has_records = has_version_records(transaction),
                       .has_data = transaction.item_count() != 0,
                       .format = "durable",
-                      .hard_states = read_disk_hard_states(transaction)};
+                      .hard_states = read_disk_hard_states(transaction),
+                      .was_bypassed = was_bypassed};
 }
 
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,

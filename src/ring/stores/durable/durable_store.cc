@@ -145,8 +145,19 @@ class DurableStore final : public ServerStore {
     store_state(true, std::move(done));
   }
 
+  void begin_refill(bool is_damaged) override {
+    refill_ = is_damaged || database_->is_damaged() ? Refill::NewFiles : Refill::InPlace;
+    if (stage_ == Stage::Closed) {
+      tick_after({});
+    }
+  }
+  void end_refill() override { database_->remove_set_aside(); }
+
  private:
   enum class Stage : std::uint8_t { Closed, Opening, Open };
+  /// What the next opening does first. A damaged block can be neither overwritten nor compacted
+  /// away, so only new files get rid of it.
+  enum class Refill : std::uint8_t { None, InPlace, NewFiles };
   /// What a refused job does to the store. Some close it, because the engine repeats a wipe, or its
   /// listing of all records, only after a new opening.
   enum class OnRefusal : std::uint8_t { Reject, Close, CloseAsDamaged };
@@ -157,14 +168,15 @@ class DurableStore final : public ServerStore {
                  [this, on_refusal, finish = std::move(done)](const durable::JobOutcome& outcome,
                                                               ReplicaJobs::Result* result) mutable {
                    const bool is_refused = outcome.status == durable::JobStatus::Refused;
+                   report_damage(outcome);
                    if (is_refused && on_refusal == OnRefusal::Reject) {
                      finish(rejection<Result>(outcome.error));
                    } else if (is_refused && on_refusal == OnRefusal::CloseAsDamaged) {
-                     close_for(
-                         kDamagedReopenDelay,
-                         "cannot read the versions in " + database_->path() + " (" +
-                             std::string(outcome.error) +
-                             "); if they are damaged, restart the node with an empty directory");
+                     close_for(kDamagedReopenDelay,
+                               "cannot read the versions in " + database_->path() + " (" +
+                                   std::string(outcome.error) +
+                                   "); if they are damaged and the node cannot refill itself, "
+                                   "restart it with an empty directory");
                      finish(Result{StoreOutcome::Failed});
                    } else if (has_succeeded(outcome, result)) {
                      finish(std::move(*std::get_if<Result>(result)));
@@ -185,6 +197,7 @@ class DurableStore final : public ServerStore {
         [work](DiskReplica& disk) { return work->execute(disk.transaction()); },
         [this, work, wipes = wipes_, finish = std::move(done)](
             const durable::JobOutcome& outcome, ReplicaJobs::Result* result) mutable {
+          report_damage(outcome);
           if (outcome.status != durable::JobStatus::Refused) {
             finish(has_succeeded(outcome, result) ? std::move(*std::get_if<LogExecuted>(result))
                                                   : LogExecuted{});
@@ -194,6 +207,15 @@ class DurableStore final : public ServerStore {
             finish(work->rejection());
           }
         });
+  }
+
+  /// The engine must know of damage before it gets the result, so that a leader hands the request
+  /// to an intact replica instead of answering with an error.
+  void report_damage(const durable::JobOutcome& outcome) {
+    if (outcome.status == durable::JobStatus::Refused && !is_damage_reported_ &&
+        database_->is_damaged()) {
+      measure();
+    }
   }
 
   /// Rejects the load of an unreadable value, but reports its version. Otherwise the peer would
@@ -310,23 +332,36 @@ class DurableStore final : public ServerStore {
   void measure() {
     note_own_clock(context_);
     const durable::Figures figures = database_->figures();
+    is_damage_reported_ = figures.is_damaged;
+    has_expiring_keys_ = has_expiring_keys_ || figures.expiring_items + figures.expired_items != 0;
     listener_->on_store_measured(
         {.items = figures.items,
          .bytes = figures.disk_bytes,
          .limit_bytes = figures.disk_bytes + figures.room_bytes,
          .item_bytes_max = database_->item_bytes_max(),
          .earlier_item_bytes_max = database_->earlier_item_bytes_max(),
-         .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal)});
+         .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal),
+         .is_damaged = figures.is_damaged,
+         .has_expiring_keys = has_expiring_keys_,
+         .clock_lead_ms = 0});
   }
 
   void begin_opening() {
     stage_ = Stage::Opening;
+    if (refill_ == Refill::NewFiles) {
+      refill_ = Refill::None;
+      database_->set_aside();
+    }
     jobs_.submit(
         {.needs_trust = false},
-        [path = database_->path()](DiskReplica& disk) {
+        [path = database_->path(), drops_records = refill_ == Refill::InPlace](DiskReplica& disk) {
+          if (drops_records) {
+            forget_disk_version(disk.transaction(), {});
+          }
           return open_disk_state(disk.transaction(), path);
         },
         [this](const durable::JobOutcome& outcome, ReplicaJobs::Result* result) {
+          report_damage(outcome);
           if (has_succeeded(outcome, result)) {
             finish_opening(std::move(*std::get_if<std::optional<StoreOpening>>(result)));
           }
@@ -340,6 +375,7 @@ class DurableStore final : public ServerStore {
       return;
     }
     stage_ = Stage::Open;
+    refill_ = Refill::None;
     stalled_ticks_ = 0;
     tick_after(kDurableTick);
     measure();
@@ -353,6 +389,9 @@ class DurableStore final : public ServerStore {
   net::Timer timer_;
   StoreListener* listener_ = nullptr;
   Stage stage_ = Stage::Closed;
+  Refill refill_ = Refill::None;
+  bool is_damage_reported_ = false;
+  bool has_expiring_keys_ = false;  // At any measurement.
   std::uint64_t finished_at_tick_ = 0;
   unsigned stalled_ticks_ = 0;
   std::uint64_t wipes_ = 0;  // Work that is submitted again must not write behind a later wipe.

@@ -44,6 +44,18 @@ TEST_P(Contract, OpensEmptyAndFailsOperationsUntilThen) {
             !GetParam().is_durable && (!GetParam().is_redis || GetParam().server_count == 0));
 }
 
+TEST_P(Contract, ARefillForgetsTheVersionsAndKeepsTheKeys) {
+  StoreRig node(GetParam());
+  node.start();
+  node.install("k", string_item(version(1), "old"));
+  node.store->begin_refill(false);
+  node.await_reopening();
+  EXPECT_FALSE(node.opening.is_intact || node.opening.has_reloaded || node.opening.has_records);
+  EXPECT_TRUE(node.opening.has_data);
+  EXPECT_EQ(node.state_of("k").version, Version{});
+  EXPECT_EQ(node.state_of("k").digest, string_digest("old", 0));
+}
+
 TEST_P(Contract, AnOverwriteSetsValueAndVersionAndADeleteLeavesATombstone) {
   StoreRig node(GetParam());
   node.start();

@@ -83,11 +83,26 @@ void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
   node_.clock.observe(promise_at(state(), node_.state.get().owned));
 }
 
+bool RangeLogs::has_lost_entries(std::span<const StoredHardState> hard_states) {
+  follow_changes();
+  LogState found = state();
+  load_hard_states(found, hard_states);
+  const auto positions = std::exchange(stored_positions_, {});
+  return std::ranges::any_of(found.replicas, [&](const StoredReplica& stored) {
+    const auto before = positions.find(stored.slot);
+    return before != positions.end() &&
+           parse_hard_state(stored.hard_state).position < before->second;
+  });
+}
+
 void RangeLogs::follow_changes() {
   const bool is_new_store = directory_.follow_store();
   if (is_new_store || !has_logs()) {
     for (const auto& [ballot, replica] : std::exchange(replicas_, {})) {
       replica->stop();
+      if (node_.state.is_closed()) {
+        stored_positions_[replica->slot()] = replica->stored_position();
+      }
       if (replica->log().is_reading()) {
         abandoned_.push_back(replica);
       }
@@ -150,7 +165,9 @@ void RangeLogs::tick() {
     replica->review();
   }
   for (const auto& [shape, founder] : founders_) {
-    founder->step();
+    if (!node_.state.is_withdrawn()) {
+      founder->step();
+    }
   }
   check_catching_up();
 }
@@ -237,12 +254,15 @@ bool RangeLogs::end_replicas(const PlaceSet& places, const Stamp& ballot) {
   return have_ended;
 }
 
-/// Restarts each stopped replica whose log is valid after all.
+/// Stops the replicas while the node has withdrawn. Otherwise it restarts each stopped one whose
+/// log is valid after all.
 void RangeLogs::resume_replicas() {
   for (const auto& [ballot, replica] : replicas_) {
-    if (!replica->is_running() && !replica->log().is_storing() &&
-        layout()->find(replica->config().shape) != nullptr &&
-        promise_at(state(), replica->places()) <= ballot) {
+    if (node_.state.is_withdrawn()) {
+      replica->stop();
+    } else if (!replica->is_running() && !replica->log().is_storing() &&
+               layout()->find(replica->config().shape) != nullptr &&
+               promise_at(state(), replica->places()) <= ballot) {
       replica->resume();
     }
   }
@@ -351,8 +371,8 @@ void RangeLogs::serve(NodeId sender, Survey request, Respond<SurveyReply> respon
     };
   }
   const bool is_trial = request.ballot.is_zero();
-  if (!has_logs() || !node_.state.is_ready() ||
-      (!is_trial && request.ring_hash != layout()->hash)) {
+  const bool has_store = node_.state.is_ready() && !node_.state.is_withdrawn();
+  if (!has_logs() || !has_store || (!is_trial && request.ring_hash != layout()->hash)) {
     respond(nullptr);
   } else if (is_trial || request.ballot <= promise_at(state(), request.places)) {
     SurveyReply reply = describe(request);
@@ -522,6 +542,17 @@ bool RangeLogs::is_followed_by(NodeId owner, const Range& range) const {
   }
   const RangeStatus* const status = directory_.status_of(owner, layout()->ranges[range.index]);
   return status != nullptr && status->is_current && status->leader != 0;
+}
+
+LocalLogs::Role RangeLogs::role_of(NodeId owner, const Range& range) const {
+  if (!has_logs()) {
+    return Role::Current;
+  }
+  const RangeStatus* const status = directory_.status_of(owner, layout()->ranges[range.index]);
+  if (status == nullptr || !status->is_current) {
+    return Role::Behind;
+  }
+  return status->leader == owner ? Role::Leader : Role::Current;
 }
 
 bool RangeLogs::has_range_to_hand_over() const {

@@ -35,6 +35,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool deliver(const Stamp& ballot, NodeId from, log::Message& message) override;
   void on_store_opened(std::span<const StoredHardState> hard_states,
                        std::vector<StoredReplica> reloaded);
+  /// See LocalStateHost.
+  bool has_lost_entries(std::span<const StoredHardState> hard_states);
   void on_node_down(NodeId id);
   /// Lets the requests that are blocked on `key` try again, because it has changed outside a log.
   void on_unordered_write(std::string_view key);
@@ -67,6 +69,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool are_up_to_date() const override;
   bool leads(const LeaderTerm& term) const override;
   bool is_followed_by(NodeId owner, const Range& range) const override;
+  Role role_of(NodeId owner, const Range& range) const override;
   bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) override;
   bool release(const PlaceSet& places) override;
 
@@ -106,6 +109,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   std::map<std::uint64_t, std::shared_ptr<Founder>> founders_;    // By shape.
   std::vector<std::pair<Survey, Respond<SurveyReply>>> surveys_;  // They wait for replicas to end.
   std::set<std::uint64_t> slots_;                                 // Those that the store may have.
+  /// By slot, RangeReplica::stored_position() of the replicas that ended when the store closed.
+  std::map<std::uint64_t, log::Position> stored_positions_;
   /// Replicas that were dropped during a read, which keeps them alive and still uses their slot.
   std::vector<std::weak_ptr<RangeReplica>> abandoned_;
   std::map<std::uint64_t, NodeId> rivals_;  // By shape.

@@ -104,13 +104,28 @@ void RangeReplica::touch() {
   transport_.wake();
 }
 
+/// Whether the data may be wrong, and a voter without such doubt can take the range over. This
+/// replica may have to lead until that voter has caught up, but it runs no request meanwhile.
+bool RangeReplica::awaits_undoubted_leader() const {
+  const Doubt& doubt = node_.state.doubt();
+  if (!doubt.awaits_refill() || doubt.reason == DoubtReason::Damage) [[likely]] {
+    return false;  // A damaged store returns an error, and never a wrong value.
+  }
+  return std::ranges::any_of(config_.voters, [this](NodeId voter) {
+    const NodeStatus* const status = node_.peers.in_step(voter);
+    const bool may_lead = status != nullptr && !status->is_stopping && !status->is_full;
+    return may_lead && node_.peers.is_responsive(voter) && status->state.complete.contains(places_);
+  });
+}
+
 void RangeReplica::on_message(NodeId from, log::Message message) {
   if (fatal_entries_.ignores(config_.ballot, log_.hard_state().position, from,
                              node_.environment.now())) {
     return;
   }
   auto* const submission = std::get_if<log::Submission>(&message);
-  if (submission != nullptr && is_past_deadline(node_, *submission)) {
+  if (submission != nullptr &&
+      (is_past_deadline(node_, *submission) || awaits_undoubted_leader())) {
     submission->term = 0;  // No leader accepts term 0.
   }
   if (const auto* const withdrawal = std::get_if<log::Withdrawal>(&message)) {
@@ -139,6 +154,11 @@ void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
 
 void RangeReplica::step() {
   if (!std::exchange(is_touched_, false) || !is_running()) {
+    return;
+  }
+  // A leader sends its replies and entries only here, so none leaves after a step of the clock.
+  node_.clock_watch.check();
+  if (node_.state.is_withdrawn()) {
     return;
   }
   waitlist_.step(node_.environment.now());
@@ -229,6 +249,7 @@ base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
 
 void RangeReplica::begin(log::Work& work) {
   work.extra_time = extra_time_for(work);
+  stored_position_ = std::min(stored_position_, work.hard_state.position);  // It may roll back.
   if (work.extra_time > node_.settings.log.heartbeat_interval) {
     slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
   }
@@ -328,7 +349,12 @@ void RangeReplica::end(const log::Work& work) {
     work_observer_.after_work(config_.ballot, work);
   }
   if (node_.state.is_current(generation_)) {
+    const bool is_current = work.hard_state.standing == log::Standing::Current;
+    const bool has_stored = is_inside && work.outcome == log::Work::Outcome::Done;
     log_.on_stored(node_.environment.now());
+    if (has_stored && is_current) {
+      stored_position_ = log_.hard_state().position;
+    }
     if (is_stopped_) {
       node_.wake();
     } else {

@@ -66,6 +66,9 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void resume() noexcept { is_stopped_ = false; }
 
   bool is_running() const;
+  std::uint64_t slot() const noexcept { return slot_; }
+  /// The store has confirmed this position, and no later operation can have lowered it.
+  const log::Position& stored_position() const noexcept { return stored_position_; }
   /// Whether repair may install versions of the log, because a later copy will check them.
   bool takes_logged_versions() const;
 
@@ -83,6 +86,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// Whether the voters have no majority without a full store. One of those should then lead, so
   /// that it refuses further growth, and the others must take what it accepts.
   bool needs_full_stores() const;
+  bool awaits_undoubted_leader() const;
   bool may_miss_unordered_writes() const;
   /// Returns how much longer than usual the store may take for `work`.
   base::Millis extra_time_for(const log::Work& work) const;
@@ -109,6 +113,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   std::uint64_t slot_;
   std::uint64_t generation_;
   log::Replica log_;
+  log::Position stored_position_ = log_.hard_state().position;
   Applier applier_;
   Waitlist waitlist_;
   Executor executor_;

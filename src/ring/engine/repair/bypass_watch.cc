@@ -1,0 +1,63 @@
+#include "ring/engine/repair/bypass_watch.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+bool BypassWatch::must_be_told(NodeId partner) const {
+  const Peer* const peer = node_.peers.find(partner);
+  if (peer != nullptr && peer->link == LinkState::Incapable) {
+    return true;
+  }
+  const std::vector<NodeId>& bypassers = node_.state.get().doubts.bypassers;
+  if (std::ranges::count(bypassers, partner) == 0) {
+    return false;
+  }
+  // A release without protocol 4 cannot be told.
+  const NodeStatus* const status = node_.peers.status(partner);
+  return status == nullptr ||
+         (status->offers_tail && !(status->tail && status->tail->knows_of_bypass));
+}
+
+bool BypassWatch::is_named_by(NodeId partner) const {
+  const NodeStatus* const status = node_.peers.status(partner);
+  return status != nullptr && status->tail &&
+         std::ranges::count(status->tail->bypassers, node_.self()) != 0;
+}
+
+void BypassWatch::step() {
+  // Until all members have switched convergence on, writes without versions are in order.
+  const NodeState& state = node_.state.get();
+  if (!node_.state.is_ready() || state.phase < Phase::Enforced || state.is_solo ||
+      node_.settings.protocol < kTailProtocol) {
+    return;
+  }
+  std::vector<NodeId> bypassers;
+  bool is_named = false;
+  for (const NodeId partner : node_.layout().partners()) {
+    is_named = is_named || is_named_by(partner);
+    if (must_be_told(partner)) {
+      bypassers.push_back(partner);
+    }
+  }
+  if (bypassers != state.doubts.bypassers) {
+    node_.state.edit().doubts.bypassers = std::move(bypassers);
+  }
+  if (is_named && !std::exchange(knows_of_bypass_, true)) {
+    if (node_.state.opening().has_data || node_.state.opening().has_records) {
+      node_.state.raise_doubt(DoubtReason::Bypass);
+    }
+    node_.announce();
+  }
+}
+
+void BypassWatch::extend(StatusTail& tail) const {
+  tail.bypassers = node_.state.get().doubts.bypassers;
+  tail.knows_of_bypass = knows_of_bypass_;
+}
+
+}  // namespace kvferry::convergence

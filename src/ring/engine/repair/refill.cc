@@ -1,0 +1,249 @@
+#include "ring/engine/repair/refill.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// By DoubtReason.
+constexpr std::array<std::string_view, kDoubtReasonNames.size()> kDoubtCauses = {
+    "a step of its clock may have changed when its keys expire",
+    "its store has come back without writes that it had confirmed",
+    "writes may have bypassed the ring, sent to its store or run without convergence: on",
+    "its stored data is damaged"};
+
+Notice doubt_notice(const NodeContext& node, NodeId id, DoubtReason reason,
+                    std::string_view remedy) {
+  const Roster::Member& member = *node.roster.find(id);
+  return {.kind = Notice::Kind::Doubt,
+          .node = member.name,
+          .address = member.address,
+          .text = node.name(id) + " doubts its replica, because " +
+                  std::string(kDoubtCauses.at(static_cast<std::size_t>(reason))) + "; " +
+                  std::string(remedy)};
+}
+
+constexpr std::string_view kRefillingRemedy = "it is refilling itself from the other replicas";
+
+/// Repair does not copy the keys of such a bucket type, so a new store would lack them.
+bool has_unversioned_buckets(const NodeContext& node) {
+  return std::ranges::any_of(node.buckets.all(),
+                             [](const ring::BucketType& bucket) { return bucket.copies_max != 0; });
+}
+
+/// Whether damage keeps the store closed, and a refill could help. Two such replicas would
+/// otherwise wait for each other, so the operator may decide at once.
+bool is_unusable(const NodeContext& node, const RefillPlan& plan) {
+  return node.state.is_closed() && node.state.doubt().reason == DoubtReason::Damage &&
+         plan.awaited != 0 && plan.has_source;
+}
+
+/// Returns the time of the latest version without a log that any owner of the range has.
+std::uint64_t latest_unordered_in(const NodeContext& node, const Range& range) {
+  std::uint64_t latest = node.records.latest_unordered();
+  for (const Owner& owner : range.owners) {
+    const NodeStatus* const status = node.peers.status(owner.id);
+    if (status != nullptr && status->log) {
+      latest = std::max(latest, status->log->latest_unordered);
+    }
+  }
+  return latest;
+}
+
+}  // namespace
+
+RefillSource Refill::describe(NodeId owner, const Range& range) const {
+  RefillSource source{.id = owner,
+                      .is_local = range.find(owner)->datacenter == range.local_datacenter(),
+                      .is_current = false,
+                      .is_doubted = node_.peers.is_doubted(owner)};
+  const NodeStatus* const status = node_.peers.in_step(owner);
+  // The first statuses on a link lack the tail, and so would hide the peer's own doubt.
+  if (status == nullptr || !node_.peers.is_responsive(owner) ||
+      (status->offers_tail && !status->tail)) {
+    return source;
+  }
+  const LocalLogs::Role role = logs_.role_of(owner, range);
+  // Damage can keep a replica from ever catching up. It still votes, and is no source anyway.
+  const bool is_behind = role == LocalLogs::Role::Behind && !source.is_doubted;
+  source.is_current =
+      status->state.complete.contains(range.places) && status->state.has_adopted && !is_behind;
+  source.has_all_writes = role == LocalLogs::Role::Leader &&
+                          latest_unordered_in(node_, range) <= status->state.synced.time;
+  return source;
+}
+
+RefillPlan Refill::plan() const {
+  RefillPlan plan;
+  std::vector<RefillSource> sources;
+  for (const Range& range : node_.layout().ranges()) {
+    if (!range.is_own) {
+      continue;
+    }
+    sources.clear();
+    for (const Owner& owner : std::span(range.owners).subspan(1)) {
+      sources.push_back(describe(owner.id, range));
+    }
+    // A closed store goes first, because the others wait for it.
+    plan.add_range(node_.state.is_ready() ? node_.self() : 0, sources);
+  }
+  // The new owners may still need the keys that this node hands over.
+  if (!node_.state.get().outgoing.empty() || node_.layout().owned().empty()) {
+    return {.verdict = RefillPlan::Verdict::Wait, .is_dispensable = false};
+  }
+  if (node_.state.doubt().reason == DoubtReason::Damage && has_unversioned_buckets(node_)) {
+    plan.verdict = std::max(plan.verdict, RefillPlan::Verdict::Ask);
+    plan.is_dispensable = false;
+  }
+  return plan;
+}
+
+/// Whether each partner that is up has answered a status which announced the doubt. Of two replicas
+/// that begin to doubt together, at least one then knows of the other, so they never both refill.
+bool Refill::have_sources_answered() const {
+  return std::ranges::all_of(node_.layout().partners(), [this](NodeId id) {
+    const Peer* const peer = node_.peers.find(id);
+    return !node_.peers.is_responsive(id) || !peer->is_local ||
+           (!peer->asked_at && peer->last_asked_at > node_.state.doubted_at());
+  });
+}
+
+base::SteadyTime Refill::due_at() const {
+  const bool is_for_clock = node_.state.doubt().reason == DoubtReason::Clock;
+  const base::Millis patience =
+      node_.settings.status_interval * (is_for_clock ? kIntervalsAfterStep : 0);
+  return std::max(began_at_ + pause_, node_.state.doubted_at() + patience);
+}
+
+void Refill::step() {
+  LocalState& state = node_.state;
+  if (asked_generation_ && (!state.is_ready() || state.generation() == *asked_generation_)) {
+    return;
+  }
+  asked_generation_.reset();
+  const Doubt doubt = state.doubt();
+  if (doubt.stage == Doubt::Stage::Refilling && state.is_whole() && logs_.are_up_to_date()) {
+    finish();
+  }
+  if (!doubt.awaits_refill()) {
+    return;
+  }
+  const RefillPlan found = plan();
+  state.set_withdrawn(found.is_dispensable);
+  // Damage can keep a store closed. One whose state the node has never read may be another ring's.
+  const bool has_own_store =
+      state.is_ready() || (doubt.reason == DoubtReason::Damage && state.has_loaded());
+  const bool is_due = node_.environment.now() >= due_at() && have_sources_answered();
+  if (found.verdict == RefillPlan::Verdict::Refill && has_own_store && is_due &&
+      !node_.members.is_excluded()) {
+    begin();
+  }
+}
+
+void Refill::begin() {
+  const Doubt doubt = node_.state.doubt();
+  KVF_CHECK(doubt.awaits_refill() && !asked_generation_);
+  const base::SteadyTime now = node_.environment.now();
+  const base::Millis pause_min = node_.settings.status_interval * kRefillPauseIntervalsMin;
+  const base::Millis pause_max = node_.settings.status_interval * kRefillPauseIntervalsMax;
+  const bool was_quiet = now - began_at_ > 2 * pause_max;
+  pause_ = was_quiet ? pause_min : std::clamp(2 * pause_, pause_min, pause_max);
+  began_at_ = now;
+  node_.log(base::LogLevel::Warning, "the replica refills itself from the other replicas",
+            {{"reason", kDoubtReasonNames.at(static_cast<std::size_t>(doubt.reason))}});
+  node_.state.set_withdrawn(true);
+  asked_generation_ = node_.state.generation();
+  node_.store.begin_refill(doubt.reason == DoubtReason::Damage);
+}
+
+void Refill::finish() {
+  if (!std::exchange(is_forced_, false)) {
+    node_.store.end_refill();
+  }
+  node_.state.end_doubt("it has been refilled");
+}
+
+/// What a damaged replica can still read is right, so it is as good a source as there is.
+bool Refill::would_refill_by_force(const RefillPlan& plan) const {
+  return node_.state.doubt().reason == DoubtReason::Damage ? plan.has_source
+                                                           : plan.has_undoubted_source;
+}
+
+bool Refill::force() {
+  const Doubt doubt = node_.state.doubt();
+  if (!doubt.awaits_refill() || asked_generation_ || !node_.state.has_loaded()) {
+    // The operator may be forcing the recovery to end without its sources.
+    is_forced_ = is_forced_ || doubt.exists();
+    return false;
+  }
+  const RefillPlan found = plan();
+  if (found.verdict == RefillPlan::Verdict::Wait && !is_unusable(node_, found)) {
+    return false;
+  }
+  if (would_refill_by_force(found)) {
+    is_forced_ = is_forced_ || found.verdict != RefillPlan::Verdict::Refill;
+    begin();
+  } else {
+    node_.state.end_doubt("an operator has decided to keep its data");
+  }
+  return true;
+}
+
+std::string Refill::remedy() const {
+  const Doubt doubt = node_.state.doubt();
+  if (doubt.stage == Doubt::Stage::Refilling || asked_generation_) {
+    return std::string(kRefillingRemedy);
+  }
+  if (!node_.state.has_loaded()) {
+    return "once the other replicas serve, restart it with an empty store";
+  }
+  const RefillPlan found = plan();
+  if (found.verdict == RefillPlan::Verdict::Refill) {
+    const auto wait = std::chrono::ceil<base::Seconds>(due_at() - node_.environment.now());
+    return "the other replicas serve its clients, and it refills itself from them in " +
+           std::to_string(std::max<std::int64_t>(wait.count(), 1)) + " s";
+  }
+  if (found.verdict == RefillPlan::Verdict::Wait && !is_unusable(node_, found)) {
+    return found.awaited == 0
+               ? "it keeps its data until it has handed its keys over"
+               : "it keeps its data, and refills itself once " + node_.name(found.awaited) +
+                     " is up to date; if that node is gone for good, replace it";
+  }
+  const std::string start =
+      "no other replica is known to have all its writes, so it keeps its data; ";
+  if (would_refill_by_force(found)) {
+    return start +
+           "`kvferry ring force` on it refills it anyway, which loses what only this replica has";
+  }
+  return start +
+         "run `kvferry ring force` on the replica that you trust most, which keeps its data as it "
+         "is and becomes the source for any others";
+}
+
+std::vector<Notice> Refill::notices() const {
+  std::vector<Notice> notices;
+  if (const Doubt doubt = node_.state.doubt(); doubt.exists()) {
+    notices.push_back(doubt_notice(node_, node_.self(), doubt.reason, remedy()));
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const NodeStatus* const status = node_.peers.status(id);
+    if (const Doubt doubt = status == nullptr ? Doubt{} : status->doubt(); doubt.exists()) {
+      notices.push_back(doubt_notice(node_, id, doubt.reason,
+                                     doubt.awaits_refill()
+                                         ? "`status` on that node says what happens next"
+                                         : kRefillingRemedy));
+    }
+  }
+  return notices;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,192 @@
+#include "ring/engine/state/clock_watch.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <limits>
+#include <string>
+#include <utility>
+
+#include "ring/engine/state/local_state.h"
+#include "ring/engine/state/node_runtime.h"
+#include "ring/engine/state/peers.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Steps on different hosts count as one if they are at most this many status intervals apart.
+constexpr int kIntervalsBetweenSharedSteps = 30;
+/// With fewer other clocks, a node cannot tell whose is wrong.
+constexpr std::size_t kClocksToJudgeMin = 2;
+
+bool is_step(std::int64_t difference_ms) {
+  return std::abs(difference_ms) > kClockSkewMax.count();
+}
+
+}  // namespace
+
+ClockWatch::ClockWatch(NodeRuntime& node, LocalState& state, const Peers& peers)
+    : node_(node), state_(state), peers_(peers), base_ms_(read_base_ms()) {}
+
+std::int64_t ClockWatch::read_base_ms() const {
+  return node_.clock.base_of(node_.environment.unix_ms());
+}
+
+void ClockWatch::check() {
+  std::int64_t base_ms = read_base_ms();
+  if (is_step(base_ms - base_ms_)) [[unlikely]] {
+    base_ms = read_base_ms();  // A reading is wrong if the process was paused in the middle of it.
+  }
+  const std::int64_t step_ms = base_ms - std::exchange(base_ms_, base_ms);
+  if (is_step(step_ms)) [[unlikely]] {
+    node_.log(base::LogLevel::Warning, "this machine's clock was stepped",
+              {{"step_ms", std::to_string(step_ms)}});
+    Episode& episode = note_step();
+    ++episode.machine_steps;
+    report(episode);
+  }
+}
+
+ClockWatch::Episode& ClockWatch::note_step() {
+  if (!episode_) {
+    episode_ = {.store_lead_ms = store_lead_ms_, .may_be_harmless = !state_.doubt().exists()};
+  }
+  episode_->is_unreported = true;
+  has_checked_lead_ = true;  // This step explains any lead.
+  node_.announce();
+  return *episode_;
+}
+
+/// The store's figures may be from just before its first expiring key, so they cannot yet show that
+/// the step is harmless.
+void ClockWatch::report(Episode& episode) {
+  if (!state_.is_ready() || !std::exchange(episode.is_unreported, false)) {
+    return;
+  }
+  const bool follows_wall_clock = store_lead_ms_ || state_.figures().has_expiring_keys;
+  // A sole replica has no other one to agree with.
+  if (follows_wall_clock && !node_.layout().partners().empty()) {
+    state_.raise_doubt(DoubtReason::Clock);
+  }
+}
+
+/// Uses the partner's last status, because the partner sends one as soon as its clock has stepped.
+std::optional<std::int64_t> ClockWatch::offset_to(NodeId partner) const {
+  const NodeStatus* const status = peers_.status(partner);
+  if (status == nullptr) {
+    return std::nullopt;
+  }
+  const auto age =
+      std::chrono::floor<base::Millis>(node_.environment.now() - peers_.find(partner)->heard_at);
+  return base_ms_ - node_.clock.base_of(status->unix_ms + age.count());
+}
+
+/// Whether the clock has made one step, and all partners and the store have made the same. After a
+/// step and its reversal the clocks agree too, but the keys are gone.
+bool ClockWatch::is_shared(const Episode& episode) const {
+  const bool has_store_followed =
+      !episode.store_lead_ms || !is_step(store_lead_ms_.value_or(0) - *episode.store_lead_ms);
+  if (episode.machine_steps != 1 || !has_store_followed) {
+    return false;
+  }
+  return std::ranges::all_of(node_.layout().partners(), [this](NodeId partner) {
+    const auto baseline = baselines_.find(partner);
+    const std::optional<std::int64_t> offset_ms = offset_to(partner);
+    return baseline != baselines_.end() && offset_ms &&
+           !is_step(*offset_ms - baseline->second.offset_ms);
+  });
+}
+
+void ClockWatch::check_store_clock() {
+  const std::optional<std::int64_t>& lead_ms = state_.figures().clock_lead_ms;
+  if (lead_ms && store_lead_ms_ && is_step(*lead_ms - *store_lead_ms_)) {
+    node_.log(base::LogLevel::Warning, "the store's clock was stepped against this machine's",
+              {{"step_ms", std::to_string(*lead_ms - *store_lead_ms_)}});
+    note_step();
+  }
+  store_lead_ms_ = lead_ms ? lead_ms : store_lead_ms_;
+}
+
+/// Finds a step that was made while the node did not run. Only a clock that has moved ahead counts.
+/// If this one is behind instead, the partners may have dropped keys that only this replica has.
+void ClockWatch::check_lead() {
+  std::int64_t lead_ms = std::numeric_limits<std::int64_t>::max();
+  std::size_t clocks = 0;
+  for (const NodeId partner : node_.layout().partners()) {
+    const Peer* const peer = peers_.find(partner);
+    if (peer != nullptr && peer->clock_base_ms) {
+      lead_ms = std::min(lead_ms, base_ms_ - *peer->clock_base_ms);
+      ++clocks;
+    }
+  }
+  if (clocks < kClocksToJudgeMin || !state_.is_ready() || !store_lead_ms_) {
+    return;
+  }
+  lead_ms = std::max<std::int64_t>(lead_ms + *store_lead_ms_, 0);
+  const std::int64_t growth_ms = lead_ms - state_.get().doubts.clock_lead_ms;
+  const bool is_first = !std::exchange(has_checked_lead_, true);
+  const bool had_expiring_keys = state_.opening().has_records && state_.figures().has_expiring_keys;
+  if (is_first && growth_ms > kClockSkewMax.count() && had_expiring_keys) {
+    node_.log(base::LogLevel::Warning, "the store's clock has moved ahead since the node last ran",
+              {{"step_ms", std::to_string(growth_ms)}});
+    note_step().may_be_harmless = false;
+  } else if (std::abs(growth_ms) > kClockSkewMax.count() / 2) {
+    state_.edit().doubts.clock_lead_ms = lead_ms;
+  }
+}
+
+/// Keeps the old offset to a partner that has stepped, because this clock may be the next. A
+/// partner that has refilled since has expiry times that fit its new clock, so its new offset
+/// counts.
+void ClockWatch::follow_partners() {
+  const base::SteadyTime now = node_.environment.now();
+  const base::Millis memory = node_.settings.status_interval * kIntervalsBetweenSharedSteps;
+  for (const NodeId partner : node_.layout().partners()) {
+    const std::optional<std::int64_t> offset_ms = offset_to(partner);
+    if (!offset_ms) {
+      continue;
+    }
+    const Baseline present{*offset_ms, peers_.incarnation(partner), now};
+    Baseline& baseline = baselines_.try_emplace(partner, present).first->second;
+    if (baseline.incarnation != present.incarnation || now - baseline.confirmed_at > memory) {
+      baseline = present;
+    } else if (!is_step(present.offset_ms - baseline.offset_ms)) {
+      baseline.confirmed_at = now;
+    }
+  }
+}
+
+void ClockWatch::step() {
+  check();
+  check_store_clock();
+  if (!episode_) {
+    follow_partners();
+    check_lead();
+    return;
+  }
+  Episode& episode = *episode_;
+  report(episode);
+  if (episode.is_unreported) {
+    return;
+  }
+  const Doubt doubt = state_.doubt();
+  if (!doubt.awaits_refill()) {
+    episode_.reset();
+    baselines_.clear();
+    return;
+  }
+  if (doubt.reason != DoubtReason::Clock || !episode.may_be_harmless) {
+    return;
+  }
+  const bool is_measured =
+      state_.is_ready() && node_.environment.now() - state_.doubted_at() >=
+                               node_.settings.status_interval * kIntervalsAfterStep;
+  if (is_shared(episode)) {
+    episode_.reset();
+    state_.end_doubt("the clocks of all replicas have made the same step");
+  } else if (is_measured && !state_.figures().has_expiring_keys) {
+    state_.end_doubt("its store has had no key that expires");
+  }
+}
+
+}  // namespace kvferry::convergence

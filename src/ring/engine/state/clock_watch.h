@@ -1,0 +1,79 @@
+// ClockWatch: notices a step of the clock by which the own store expires keys, and doubts the
+// store. A partner is another node that holds replicas of this node's keys.
+//
+// A store whose clock steps ahead drops keys early, and one whose clock steps back keeps them too
+// long. Versions show neither. The watch knows three signs:
+//
+// - The machine's wall clock moves against its monotonic clock.
+// - The clock of a store on another machine moves against this machine's.
+// - After a start, the store's clock is further ahead of the partners' than before.
+//
+// A step proves harmless if the store has had no expiring key, or if all partners have made it too.
+// The latter also covers a machine that was suspended, whose monotonic clock has stood still.
+//
+// Threads: one.
+// Lifetime: NodeContext owns it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "core/base/clock.h"
+#include "ring/model/version.h"
+
+namespace kvferry::convergence {
+
+class LocalState;
+class Peers;
+struct NodeRuntime;
+
+/// Within this many status intervals after a step, the store has reported its keys, the node has
+/// adapted its expiry times, and the partners have reported any step of their own.
+inline constexpr int kIntervalsAfterStep = 3;
+
+class ClockWatch {
+ public:
+  ClockWatch(NodeRuntime& node, LocalState& state, const Peers& peers);
+
+  /// Reads the machine's clock. It must run before the replica answers or votes.
+  void check();
+  /// Compares the clock with those of the store and the partners. It runs whenever the node wakes.
+  void step();
+
+ private:
+  /// How far this machine's clock is normally ahead of one partner's.
+  struct Baseline {
+    std::int64_t offset_ms = 0;
+    Stamp incarnation{};
+    base::SteadyTime confirmed_at{};
+  };
+
+  /// The steps since the store was last trusted or refilled.
+  struct Episode {
+    std::optional<std::int64_t> store_lead_ms{};  // From before the first step.
+    unsigned machine_steps = 0;
+    bool may_be_harmless = true;  // The replica had no other doubt, and the node saw each step.
+    bool is_unreported = true;    // The last step has not yet caused doubt.
+  };
+
+  std::int64_t read_base_ms() const;
+  std::optional<std::int64_t> offset_to(NodeId partner) const;
+  Episode& note_step();
+  void report(Episode& episode);
+  bool is_shared(const Episode& episode) const;
+  void check_store_clock();
+  void check_lead();
+  void follow_partners();
+
+  NodeRuntime& node_;
+  LocalState& state_;
+  const Peers& peers_;
+  std::int64_t base_ms_;                       // See NodeClock::base_of().
+  std::optional<std::int64_t> store_lead_ms_;  // As in StoreFigures.
+  std::map<NodeId, Baseline> baselines_;
+  std::optional<Episode> episode_;
+  bool has_checked_lead_ = false;
+};
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,78 @@
+#include "ring/engine/state/placement.h"
+
+#include <algorithm>
+#include <limits>
+#include <optional>
+
+#include "core/base/printable.h"
+#include "ring/engine/state/surroundings.h"
+#include "ring/model/codec.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Tries every hash_tag, of which there are few enough, because one has two characters or none.
+std::optional<std::string> find_tag(std::uint64_t owner, NodeId self, ring::RingOptions options) {
+  constexpr int kFirst = std::numeric_limits<char>::min();
+  constexpr int kLast = std::numeric_limits<char>::max();
+  options.hash_tag.clear();
+  if (state_owner_of(self, options) == owner) {
+    return options.hash_tag;
+  }
+  for (int open = kFirst; open <= kLast; ++open) {
+    for (int close = kFirst; close <= kLast; ++close) {
+      options.hash_tag = {static_cast<char>(open), static_cast<char>(close)};
+      if (state_owner_of(self, options) == owner) {
+        return options.hash_tag;
+      }
+    }
+  }
+  return std::nullopt;
+}
+
+bool has_other_hash(std::uint64_t owner, NodeId self, ring::RingOptions options) {
+  for (int hash = 0; hash <= static_cast<int>(ring::KeyHash::Murmur3X64); ++hash) {
+    options.hash = static_cast<ring::KeyHash>(hash);
+    if (state_owner_of(self, options) == owner) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool has_other_distribution(std::uint64_t owner, NodeId self, ring::RingOptions options) {
+  using ring::Distribution;
+  options.distribution = options.distribution == Distribution::Vnode ? Distribution::RandomSlicing
+                                                                     : Distribution::Vnode;
+  return state_owner_of(self, options) == owner;
+}
+
+}  // namespace
+
+std::uint64_t hash_placement(const ring::RingOptions& options) {
+  return hash_bytes(encode(options.hash) + encode(options.distribution) + options.hash_tag);
+}
+
+std::string find_changed_placement(const NodeState& stored, NodeId self,
+                                   const ring::RingOptions& options) {
+  // A stored roster always includes the node that has written it.
+  const auto is_writer = [&](const RosterEntry& entry) {
+    return state_owner_of(id_of(entry), options) == stored.owner;
+  };
+  if (state_owner_of(self, options) == stored.owner ||
+      std::ranges::any_of(stored.roster, is_writer)) {
+    return {};
+  }
+  if (has_other_hash(stored.owner, self, options)) {
+    return "another hash";
+  }
+  if (has_other_distribution(stored.owner, self, options)) {
+    return "another distribution";
+  }
+  if (const std::optional<std::string> tag = find_tag(stored.owner, self, options)) {
+    return tag->empty() ? "no hash_tag" : "the hash_tag \"" + base::printable(*tag) + "\"";
+  }
+  return stored.roster.empty() ? "" : "another hash, hash_tag or distribution";
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,285 @@
+// A replica that doubts its store refills itself, unless it may be the last good one.
+#include <algorithm>
+#include <cstdint>
+#include <iostream>
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "tests/sim/convergence/log_stage.h"
+#include "tests/sim/convergence/random_run.h"
+#include "tests/sim/convergence/store_faults.h"
+#include "tests/sim/seed_runs.h"
+
+namespace kvferry::convergence::sim::doubt_test {
+namespace {
+
+using base::Millis;
+using base::Seconds;
+using Kind = Command::Kind;
+
+/// A serving ring whose stores have expiring keys, and a value for the key a.
+struct DoubtStage : LogStage {
+  explicit DoubtStage(std::uint64_t seed, std::size_t racks = 3)
+      : LogStage(seed, real_layout(racks)) {
+    follow_wall_clocks(cluster, true);
+    ask(0, Kind::Append);
+    run_for(Seconds(2));
+    value = stored(0);
+  }
+
+  /// Sets the clock an hour ahead, and corrects it a moment later.
+  void flicker(std::initializer_list<MemberIndex> seats) {
+    for (const std::int64_t step_ms : {kHourMs, -kHourMs}) {
+      for (const MemberIndex seat : seats) {
+        step_clock(run, node(seat), step_ms);
+      }
+      run_for(Millis(200));
+    }
+  }
+
+  unsigned refills(MemberIndex seat) { return node(seat).server.refills; }
+  bool reports(MemberIndex seat, std::string_view text) {
+    return std::ranges::any_of(report(seat).notices, [text](const Notice& notice) {
+      return notice.kind == Notice::Kind::Doubt && notice.text.find(text) != std::string::npos;
+    });
+  }
+  bool force(MemberIndex seat) {
+    return node(seat).engine()->command({.kind = OperatorCommand::Kind::Force}).has_value();
+  }
+  void await_trust() {
+    simulation.await("the end of all doubt", [this] {
+      return std::ranges::all_of(cluster.members(), [](const Machine* machine) {
+        return machine->engine()->report().blocked_by.empty();
+      });
+    });
+  }
+
+  Entry value;
+};
+
+class Doubting : public ::testing::TestWithParam<std::uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, Doubting, ::testing::Range(std::uint64_t{1}, std::uint64_t{5}));
+
+TEST_P(Doubting, ALeaderWhoseClockStepsAnswersNothingFromItsStore) {
+  DoubtStage stage(GetParam());
+  const Clients::Request& read = stage.send(0, Kind::Get);
+  step_clock(stage.run, stage.node(0), kHourMs);
+  stage.ask(1, Kind::Append);
+  stage.await("the answer", [&] { return read.outcome.has_value(); });
+  EXPECT_TRUE(read.has_succeeded());
+  EXPECT_NE(stage.cluster.leader(), &stage.node(0));
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    EXPECT_TRUE(stage.reports(seat, "a step of its clock"));
+    EXPECT_NE(stage.report(seat).blocked_by, "");
+  }
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.stored(0), stage.stored(1));
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStepOfAllClocksIsNoFault) {
+  DoubtStage stage(GetParam());
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    stage.node(seat).clock_offset_ms += kHourMs;
+    stage.run_for(Millis(700));
+  }
+  stage.run_for(Seconds(10));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0) + stage.refills(1) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, StepsOfAllClocksFarApartNeedNoOperator) {
+  DoubtStage stage(GetParam());
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    stage.node(seat).clock_offset_ms += kHourMs;
+    stage.run_for(Seconds(2 + GetParam()));
+  }
+  stage.await_trust();
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStoreWithoutExpiringKeysNeedsNoRefillAfterAStep) {
+  DoubtStage stage(GetParam());
+  follow_wall_clocks(stage.cluster, false);
+  stage.node(0).clock_offset_ms += kHourMs;
+  stage.run_for(Seconds(10));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStepCountsBeforeTheStoreHasReportedItsFirstExpiringKey) {
+  DoubtStage stage(GetParam());
+  follow_wall_clocks(stage.cluster, false);
+  step_clock(stage.run, stage.node(0), kHourMs);
+  stage.ask(1, Kind::Append);
+  follow_wall_clocks(stage.cluster, true);
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AClockThatMovedAheadWhileTheNodeWasDownCausesOneRefill) {
+  DoubtStage stage(GetParam());
+  for (const std::int64_t step_ms : {kHourMs, std::int64_t{0}}) {
+    stage.cluster.kill(stage.node(1));
+    step_clock(stage.run, stage.node(1), step_ms);
+    stage.cluster.start(stage.node(1));
+    stage.run_for(Seconds(10));
+    stage.await_trust();
+    EXPECT_EQ(stage.refills(1), 1U);
+  }
+  EXPECT_EQ(stage.stored(1), stage.value);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, DoubtWaitsForAMissingReplicaAndSurvivesARestart) {
+  DoubtStage stage(GetParam());
+  stage.cluster.kill(stage.node(2));
+  stage.flicker({0});
+  stage.ask(0, Kind::Append);
+  stage.cluster.kill(stage.node(0));
+  stage.cluster.start(stage.node(0));
+  stage.run_for(Seconds(20));
+  EXPECT_EQ(stage.refills(0), 0U);
+  EXPECT_TRUE(stage.reports(0, "refills itself once"));
+  EXPECT_FALSE(stage.force(0));
+  stage.ask(0, Kind::Append);
+
+  stage.cluster.start(stage.node(2));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, TwoOfThreeRefillOneAtATimeFromTheIntactLeader) {
+  DoubtStage stage(GetParam());
+  stage.flicker({0, 1});
+  stage.await("both refills", [&] {
+    EXPECT_FALSE(stage.report(0).recovery.is_running && stage.report(1).recovery.is_running);
+    return stage.refills(0) == 1 && stage.refills(1) == 1;
+  });
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(2), 0U);
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    EXPECT_EQ(stage.stored(seat), stage.value);
+  }
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, WithoutAnUndoubtedReplicaOnlyTheOperatorChoosesOne) {
+  DoubtStage stage(GetParam());
+  stage.flicker({0, 1});
+  for (const std::int64_t step_ms : {-kHourMs, -kHourMs, 2 * kHourMs}) {
+    stage.node(2).clock_offset_ms += step_ms;  // Its keys have survived.
+    stage.run_for(Millis(200));
+  }
+  stage.run_for(Seconds(30));
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    EXPECT_EQ(stage.refills(seat), 0U);
+    EXPECT_TRUE(stage.reports(seat, "`kvferry ring force` on the replica that you trust most"));
+  }
+  EXPECT_TRUE(stage.force(2));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(2), 0U);
+  EXPECT_EQ(stage.stored(0), stage.value);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, RepeatedDoubtBacksOffWhileTheOthersServe) {
+  DoubtStage stage(GetParam());
+  for (int count = 0; count < 15; ++count) {
+    stage.flicker({0});
+    stage.run_for(Seconds(4));
+    stage.ask(0, Kind::Append);
+  }
+  // The pauses are 5, 10, 20 and 40 seconds.
+  EXPECT_EQ(stage.refills(0), 4U);
+  EXPECT_TRUE(stage.force(0));
+  stage.await_trust();
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, OneOfTwoReplicasRefillsFromTheOther) {
+  DoubtStage stage(GetParam(), 2);
+  stage.flicker({0});
+  stage.ask(0, Kind::Append);
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, ADamagedStoreKeepsItsOldDataUntilTheRefillIsComplete) {
+  DoubtStage stage(GetParam());
+  damage_blocks(stage.run, stage.node(0), {});
+  stage.await("the refill", [&] { return stage.refills(0) == 1; });
+  EXPECT_TRUE(stage.node(0).server.set_aside.has_value());
+  stage.await("its end", [&] { return !stage.node(0).server.set_aside; });
+  EXPECT_EQ(stage.stored(0), stage.value);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStoreThatComesBackAtALowerPositionIsNoWitness) {
+  DoubtStage stage(GetParam());
+  const StoreImage earlier = stage.node(1).server.image;
+  stage.cluster.kill(stage.node(2));
+  stage.ask(0, Kind::Append);
+  stage.cluster.kill(stage.node(0));
+  stage.node(1).process->store().disconnect();
+  stage.node(1).server.image = earlier;
+  stage.cluster.start(stage.node(2));
+  stage.run_for(Seconds(10));
+  EXPECT_TRUE(stage.reports(1, "without writes that it had confirmed"));
+  EXPECT_EQ(stage.cluster.leader(), nullptr);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, ANodeThatRanWithoutConvergenceDropsWhatItWroteThen) {
+  DoubtStage stage(GetParam());
+  Machine& machine = stage.node(0);
+  stage.cluster.kill(machine);
+  machine.is_capable = false;
+  stage.cluster.start(machine);
+  stage.run_for(Seconds(3));
+  machine.server.has_wrong_data = true;
+  machine.server.image.entries[DoubtStage::key('a')].content = {};
+  machine.server.image.entries[DoubtStage::key('b')] = {.expiry = kPersistent,
+                                                        .content = stage.value.content};
+  // The witnesses remember it across a restart.
+  stage.simulation.stop_all();
+  machine.is_capable = true;
+  stage.simulation.start_all();
+  stage.await("the refill", [&] { return stage.refills(0) == 1; });
+  stage.await_trust();
+  EXPECT_EQ(stage.stored(0), stage.value);
+  EXPECT_FALSE(stage.stored(0, 'b').is_present());
+
+  stage.cluster.kill(machine);
+  stage.cluster.start(machine);
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+class DoubtSim : public ::testing::TestWithParam<std::uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Shards, DoubtSim,
+                         ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
+
+TEST_P(DoubtSim, KeepsThePromisesDespiteDamageOrAClockStep) {
+  constexpr std::uint64_t kSeedsForAllEvents = 100;
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_doubt(seed, statistics), ""); });
+  for (const std::string_view event :
+       {"stores damaged", "calls that met a damaged block", "clocks stepped", "refills in place",
+        "refills into new files"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::sim::doubt_test
