@@ -268,7 +268,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Durable store {{ $labels.pool }} on {{ $labels.instance }} has damaged or unreadable data.
-          description: Check the disk, and restore a backup.
+          description: Check the disk. A ring node refills itself, as `kvferry ring status` shows. Otherwise restore a backup.
 
   - name: kvferry-ring
     rules:
@@ -402,6 +402,21 @@ groups:
         annotations:
           summary: The store of ring node {{ $labels.instance }} has lost its data.
           description: The node copies it back from the other replicas. Find out why the store was restarted or flushed.
+
+      - alert: KvferryRingReplicaRefilled
+        expr: increase(kvferry_ring_refills_total[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} has doubted its store, and copies it anew ({{ $labels.reason }}).
+          description: The node needs no help for that, but the cause does. Check its disk, its clock, and what writes to its store.
+
+      - alert: KvferryRingReplicaInDoubt
+        expr: kvferry_ring_notices{kind="doubt"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Ring node {{ $labels.instance }} reports a node that doubts its store.
+          description: Run `kvferry ring status` on that node, which gives the reason, and says whether it waits for your decision.
 
       - alert: KvferryRingHintsLost
         expr: increase(kvferry_ring_hints_total{event=~"dropped|disk_error"}[30m]) > 0

@@ -462,6 +462,20 @@ tests:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerRefusesWrites", severity="warning", instance="b", peer="a"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreLostData", severity="warning", instance="a"}', value: 1}
 
+  - name: a refill alerts with its reason, and doubt alerts if it lasts
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_refills_total{instance="a", reason="clock"}', values: 0x10 1x9}
+      - {series: 'kvferry_ring_refills_total{instance="a", reason="damage"}', values: 0x20}
+      - {series: 'kvferry_ring_notices{instance="a", kind="doubt"}', values: 0x10 1x1 0x7}
+      - {series: 'kvferry_ring_notices{instance="b", kind="doubt"}', values: 1x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingReplicaRefilled", severity="warning", instance="a", reason="clock"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingReplicaInDoubt", severity="critical", instance="b", kind="doubt"}', value: 1}
+
   - name: what repair loses or cannot mend alerts, and ordinary repair does not
     interval: 1m
     input_series:

@@ -339,6 +339,7 @@ PROBLEMS = [
     ("convergence.ranges.copying_replicas", 1, "far behind"),
     ("convergence.ranges.behind_entries_max", 1001, "far behind"),
     ("convergence.store_resets", 9, "lost its data"),
+    ("convergence.refills.clock", 1, "clock was stepped"),
     ("convergence.hints.dropped", 1, "loses hints"),
     ("convergence.content_mismatches", 1, "differ"),
     ("ring_peers.0.state", "foreign", "1 of 2 ring nodes cannot serve"),

@@ -19,6 +19,13 @@ import { code } from "./widgets.js";
  * @typedef {(read: (stats: Stats) => number | undefined) => boolean} Grows Whether a counter grew since the previous reading.
  */
 
+const REFILL_CAUSES = {
+  clock: "Its clock was stepped.",
+  lost_entries: "Its store came back without writes that it had confirmed.",
+  bypass: "Writes to its store have bypassed the ring.",
+  damage: "Its stored data was damaged, so check the disk.",
+};
+
 // The alert rules have the same thresholds.
 const USAGE_MAX = 0.9;
 const FAILED_SHARE_MAX = 0.05;
@@ -162,7 +169,7 @@ function topologyFindings({ topologies = [] }) {
  * @param {Grows} grows
  * @returns {Finding[]}
  */
-function storeFindings({ store, durable_stores: durable = [] }, grows) {
+function storeFindings({ store, convergence, durable_stores: durable = [] }, grows) {
   const flashErrors = ["extstore_read_errors", "extstore_write_errors", "badcrc_from_extstore"];
   return [
     grows((stats) => stats.store.store_no_memory) &&
@@ -175,7 +182,7 @@ function storeFindings({ store, durable_stores: durable = [] }, grows) {
       full && problem("bad", `Durable store ${pool} is full.`, "It refuses writes that add data. Delete keys, or enlarge its volume."),
       !writable && !full && problem("bad", `Durable store ${pool} refuses writes.`, "The log has the cause and the remedy."),
       (damaged || readErrors > 0) && problem("bad", `Durable store ${pool} has damaged or unreadable data.`,
-        "Check the disk, and restore a backup."),
+        convergence ? "Check the disk. The node refills itself from the other replicas if it can." : "Check the disk, and restore a backup."),
       !full && isNearLimit(used, used + room) && problem("warn", `Durable store ${pool} has only ${bytes(room)} of room left.`,
         "Delete keys, or enlarge its volume."),
     ]),
@@ -260,6 +267,8 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
       "Free memory in the store, run equal server versions, or delete the keys."),
     grows(({ convergence }) => convergence?.store_resets) &&
       problem("warn", "This node's store has lost its data.", "The node copies it back from the other replicas."),
+    ...Object.entries(REFILL_CAUSES).map(([reason, cause]) => grows(({ convergence }) => convergence?.refills[reason]) &&
+      problem("warn", "This node has doubted its store, and copies it anew from the other replicas.", cause)),
     grows(({ convergence }) => convergence && convergence.hints.dropped + convergence.hints.disk_error) &&
       problem("warn", "This node loses hints.", "The failed nodes will catch up more slowly. Check hint_store_max_bytes and the disk."),
     grows(({ convergence }) => convergence?.content_mismatches) &&

@@ -89,6 +89,8 @@ export interface Convergence {
   reads_without_quorum: number;
   writes_without_quorum: number;
   store_resets: number;
+  /** By the reason for which the node doubted its store. */
+  refills: Counts;
   content_mismatches: number;
 }
 
