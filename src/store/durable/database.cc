@@ -43,6 +43,7 @@ void move_data_aside(Shared& shared) {
     return;
   }
   shared.is_damaged = false;
+  shared.set_aside_path = *moved;
   shared.log.write(base::LogLevel::Warning, "durable",
                    "has set its damaged data aside until the other replicas have refilled it",
                    {{"path", *moved}});

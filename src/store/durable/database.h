@@ -112,7 +112,8 @@ class Database {
   /// Moves the data into a new directory below `damaged/`, which is a store itself, and goes on
   /// empty. Jobs that have not begun run afterwards. If the move fails, the data stays in use.
   void set_aside();
-  /// Deletes `damaged/` within a second.
+  /// Deletes within a second what the last set_aside() of this process has moved. Earlier data
+  /// stays, because an operator may have kept it on purpose.
   void remove_set_aside();
 
   void set_policy(const Policy& policy);

@@ -394,9 +394,10 @@ base::Result<std::string> Directory::set_aside(std::int64_t now_ms) const {
   return aside.string();
 }
 
-void Directory::remove_set_aside() const {
+void Directory::remove_set_aside(const std::string& aside) {
   std::error_code ignored;
-  fs::remove_all(fs::path(path_) / kSetAsideName, ignored);
+  fs::remove_all(aside, ignored);
+  fs::remove(fs::path(aside).parent_path(), ignored);  // That fails unless it is empty.
 }
 
 }  // namespace kvferry::durable

@@ -62,7 +62,8 @@ class Directory {
   /// Moves the data below `damaged/`, and returns its new path. No engine may be open, and the next
   /// open() finds a new directory.
   base::Result<std::string> set_aside(std::int64_t now_ms) const;
-  void remove_set_aside() const;
+  /// Takes a result of set_aside(), or an empty path.
+  static void remove_set_aside(const std::string& aside);
 
  private:
   Directory(std::string path, net::Fd lock) : path_(std::move(path)), lock_(std::move(lock)) {}

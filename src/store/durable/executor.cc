@@ -278,7 +278,7 @@ void Executor::keep_house(base::SteadyTime now) {
       needs_fsync_ || (has_unsynced_commits_ && workspace_.policy().fsync != Fsync::Never);
   workspace_.trim();
   if (shared_.should_remove_set_aside.exchange(false)) {
-    storage_->directory().remove_set_aside();
+    Directory::remove_set_aside(std::exchange(shared_.set_aside_path, {}));
   }
   if (refusal_ != nullptr && now >= next_resume_) {
     try_to_resume();

@@ -44,6 +44,8 @@ struct Shared {
   std::atomic<bool> refuses_new_data{false};
   std::atomic<bool> is_damaged{false};
   std::atomic<bool> should_remove_set_aside{false};
+  std::string
+      set_aside_path;  // The last that this process has made. Only the executor's thread uses it.
   EngineGate gate;
 
   std::mutex mutex;

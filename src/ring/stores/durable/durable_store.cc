@@ -147,11 +147,16 @@ class DurableStore final : public ServerStore {
 
   void begin_refill(bool is_damaged) override {
     refill_ = is_damaged || database_->is_damaged() ? Refill::NewFiles : Refill::InPlace;
+    has_old_files_ = refill_ == Refill::NewFiles;
     if (stage_ == Stage::Closed) {
       tick_after({});
     }
   }
-  void end_refill() override { database_->remove_set_aside(); }
+  void end_refill() override {
+    if (std::exchange(has_old_files_, false)) {
+      database_->remove_set_aside();
+    }
+  }
 
  private:
   enum class Stage : std::uint8_t { Closed, Opening, Open };
@@ -390,6 +395,7 @@ class DurableStore final : public ServerStore {
   StoreListener* listener_ = nullptr;
   Stage stage_ = Stage::Closed;
   Refill refill_ = Refill::None;
+  bool has_old_files_ = false;  // The last refill has set them aside.
   bool is_damage_reported_ = false;
   bool has_expiring_keys_ = false;  // At any measurement.
   std::uint64_t finished_at_tick_ = 0;
