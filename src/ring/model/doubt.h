@@ -58,7 +58,8 @@ struct Doubt {
 struct DoubtState {
   Doubt own{};
   /// How far the store's clock was ahead of all partners' when the stored expiry times were right.
-  std::int64_t clock_lead_ms = 0;
+  /// It is negative until it has been measured, as after an upgrade.
+  std::int64_t clock_lead_ms = -1;
   /// These members have run without `convergence: on`, and have not yet been told so.
   std::vector<NodeId> bypassers{};
 

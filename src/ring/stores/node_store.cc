@@ -308,8 +308,25 @@ class PoolStore final : public NodeStore {
     return (has_label ? place_.pool->options.servers[index].label + ": " : "") + std::string(text);
   }
 
+  /// Adds the largest lead to the largest lag, so that the result jumps only if a server's clock
+  /// does. For the same reason it is unknown until every server has been measured.
+  std::optional<std::int64_t> clock_lead_ms() const {
+    std::int64_t lead_ms = 0;
+    std::int64_t lag_ms = 0;
+    for (const std::unique_ptr<Member>& member : members_) {
+      const std::optional<std::int64_t>& own_ms = member->figures.clock_lead_ms;
+      if (!own_ms) {
+        return std::nullopt;
+      }
+      lead_ms = std::max(lead_ms, *own_ms);
+      lag_ms = std::min(lag_ms, *own_ms);
+    }
+    return lead_ms + lag_ms;
+  }
+
   void on_member_measured() {
     StoreFigures sum;
+    sum.clock_lead_ms = clock_lead_ms();
     bool has_limit = true;
     for (const std::unique_ptr<Member>& member : members_) {
       const StoreFigures& part = member->figures;
@@ -319,10 +336,6 @@ class PoolStore final : public NodeStore {
       sum.evictions += part.evictions;
       sum.is_damaged = sum.is_damaged || part.is_damaged;
       sum.has_expiring_keys = sum.has_expiring_keys || part.has_expiring_keys;
-      if (part.clock_lead_ms &&
-          std::abs(*part.clock_lead_ms) >= std::abs(sum.clock_lead_ms.value_or(0))) {
-        sum.clock_lead_ms = part.clock_lead_ms;
-      }
       if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {
         sum.item_bytes_max = part.item_bytes_max;
         sum.earlier_item_bytes_max = part.earlier_item_bytes_max;

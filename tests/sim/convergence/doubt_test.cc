@@ -101,6 +101,25 @@ TEST_P(Doubting, StepsOfAllClocksFarApartNeedNoOperator) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Doubting, ClocksThatAreAllSetSoonAfterAPowerLossNeedNoOperator) {
+  DoubtStage stage(GetParam());
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    stage.cluster.kill(stage.node(seat));
+  }
+  stage.run_for(Seconds(60));
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    stage.node(seat).clock_offset_ms = -10'000 * (std::int64_t{seat} + 1);
+    stage.cluster.start(stage.node(seat));
+  }
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->clock_offset_ms = 0;
+  }
+  stage.run_for(Seconds(10));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0) + stage.refills(1) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Doubting, AStoreWithoutExpiringKeysNeedsNoRefillAfterAStep) {
   DoubtStage stage(GetParam());
   follow_wall_clocks(stage.cluster, false);

@@ -81,7 +81,7 @@ std::optional<std::int64_t> ClockWatch::offset_to(NodeId partner) const {
   return base_ms_ - node_.clock.base_of(status->unix_ms + age.count());
 }
 
-/// Whether the clock has made one step, and all partners and the store have made the same. After a
+/// Whether the clock has made one step, and the store and the reachable partners have too. After a
 /// step and its reversal the clocks agree too, but the keys are gone.
 bool ClockWatch::is_shared(const Episode& episode) const {
   const bool has_store_followed =
@@ -89,12 +89,34 @@ bool ClockWatch::is_shared(const Episode& episode) const {
   if (episode.machine_steps != 1 || !has_store_followed) {
     return false;
   }
-  return std::ranges::all_of(node_.layout().partners(), [this](NodeId partner) {
-    const auto baseline = baselines_.find(partner);
+  std::size_t agreeing = 0;
+  for (const NodeId partner : node_.layout().partners()) {
     const std::optional<std::int64_t> offset_ms = offset_to(partner);
-    return baseline != baselines_.end() && offset_ms &&
-           !is_step(*offset_ms - baseline->second.offset_ms);
-  });
+    if (!offset_ms) {
+      continue;
+    }
+    const auto baseline = baselines_.find(partner);
+    const bool is_as_before =
+        baseline != baselines_.end() && !is_step(*offset_ms - baseline->second.offset_ms);
+    // After a power loss, time synchronization may step each clock by another amount, and before
+    // the nodes have met.
+    const bool was_set_too = episode.stepped_partners.contains(partner) && !is_step(*offset_ms);
+    if (!is_as_before && !was_set_too) {
+      return false;
+    }
+    ++agreeing;
+  }
+  return agreeing >= std::min(kClocksToJudgeMin, node_.layout().partners().size());
+}
+
+void ClockWatch::note_stepped_partners(Episode& episode) const {
+  for (const NodeId partner : node_.layout().partners()) {
+    const NodeStatus* const status = peers_.status(partner);
+    const Doubt doubt = status == nullptr ? Doubt{} : status->doubt();
+    if (doubt.awaits_refill() && doubt.reason == DoubtReason::Clock) {
+      episode.stepped_partners.insert(partner);
+    }
+  }
 }
 
 void ClockWatch::check_store_clock() {
@@ -126,11 +148,12 @@ void ClockWatch::check_lead() {
   const std::int64_t growth_ms = lead_ms - state_.get().doubts.clock_lead_ms;
   const bool is_first = !std::exchange(has_checked_lead_, true);
   const bool had_expiring_keys = state_.opening().has_records && state_.figures().has_expiring_keys;
-  if (is_first && growth_ms > kClockSkewMax.count() && had_expiring_keys) {
+  const bool is_known = state_.get().doubts.clock_lead_ms >= 0;
+  if (is_known && is_first && growth_ms > kClockSkewMax.count() && had_expiring_keys) {
     node_.log(base::LogLevel::Warning, "the store's clock has moved ahead since the node last ran",
               {{"step_ms", std::to_string(growth_ms)}});
     note_step().may_be_harmless = false;
-  } else if (std::abs(growth_ms) > kClockSkewMax.count() / 2) {
+  } else if (!is_known || std::abs(growth_ms) > kClockSkewMax.count() / 2) {
     state_.edit().doubts.clock_lead_ms = lead_ms;
   }
 }
@@ -181,6 +204,7 @@ void ClockWatch::step() {
   const bool is_measured =
       state_.is_ready() && node_.environment.now() - state_.doubted_at() >=
                                node_.settings.status_interval * kIntervalsAfterStep;
+  note_stepped_partners(episode);
   if (is_shared(episode)) {
     episode_.reset();
     state_.end_doubt("the clocks of all replicas have made the same step");

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "core/base/clock.h"
 #include "ring/model/version.h"
@@ -52,6 +53,7 @@ class ClockWatch {
   /// The steps since the store was last trusted or refilled.
   struct Episode {
     std::optional<std::int64_t> store_lead_ms{};  // From before the first step.
+    std::set<NodeId> stepped_partners{};          // They have doubted their own clocks meanwhile.
     unsigned machine_steps = 0;
     bool may_be_harmless = true;  // The replica had no other doubt, and the node saw each step.
     bool is_unreported = true;    // The last step has not yet caused doubt.
@@ -62,6 +64,7 @@ class ClockWatch {
   Episode& note_step();
   void report(Episode& episode);
   bool is_shared(const Episode& episode) const;
+  void note_stepped_partners(Episode& episode) const;
   void check_store_clock();
   void check_lead();
   void follow_partners();
