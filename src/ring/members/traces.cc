@@ -157,13 +157,16 @@ bool Traces::has_gone_another_way(const Hello& hello) const {
          search(mark, hello.process(), earlier) == Finding::Lacks;
 }
 
+bool Traces::has_new_force(const Hello& hello) const {
+  return hello.list.version.forced > context_.list().version.forced ||
+         trace_of(hello).forced_failover > context_.facts.failovers;
+}
+
 /// Whether the sender has a forced list or failover that this node lacks, and has lost a state
 /// that this node has seen. A copy of its store may then have made that decision alone, in a drill.
 bool Traces::is_unproven_force(const Hello& hello) const {
-  const HelloTrace& trace = trace_of(hello);
-  const bool is_ahead = hello.list.version.forced > context_.list().version.forced ||
-                        trace.forced_failover > context_.facts.failovers;
-  return is_ahead && search(seen_of(hello).stamp, hello.process(), trace.earlier) != Finding::Has;
+  return has_new_force(hello) &&
+         search(seen_of(hello).stamp, hello.process(), trace_of(hello).earlier) != Finding::Has;
 }
 
 bool Traces::objects_to(const Hello& hello) const {
@@ -250,8 +253,10 @@ void Traces::count_supporters(const std::vector<const Hello*>& hellos) {
 /// One that a majority has refused stays so while a member of that majority restarts.
 void Traces::review_forces(const std::vector<const Hello*>& hellos, bool awaits_answers) {
   const auto is_forcing = [this](const Hello* hello) { return is_unproven_force(*hello); };
-  refuses_lone_force_ =
-      std::ranges::count_if(hellos, is_forcing) == 1 && context_.settings.has(Safeguard::LoneForce);
+  const auto has_force = [this](const Hello* hello) { return has_new_force(*hello); };
+  refuses_lone_force_ = std::ranges::any_of(hellos, is_forcing) &&
+                        std::ranges::count_if(hellos, has_force) == 1 &&
+                        context_.settings.has(Safeguard::LoneForce);
   count_supporters(hellos);
   has_outvoted_force_ =
       refuses_lone_force_ && (has_outvoted_force_ || supporters_.size() >= majority_);

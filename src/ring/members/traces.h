@@ -86,6 +86,7 @@ class Traces {
   Finding find_own(const Hello& hello) const;
   bool lacks_seen_mark(const Hello& hello) const;
   bool has_gone_another_way(const Hello& hello) const;
+  bool has_new_force(const Hello& hello) const;
   bool is_unproven_force(const Hello& hello) const;
   bool objects_to(const Hello& hello) const;
   bool has_evidence(const Hello& hello) const;
