@@ -19,7 +19,8 @@ namespace {
 /// A founder waits this many election timeouts for an election, and again for each voter that is
 /// preferred to it.
 constexpr int kTimeoutsPerTurn = 3;
-/// An operator's `force` outlasts a working leader for this many election timeouts.
+/// An operator's `force` outlasts a working leader, or a failed attempt to choose a history, for
+/// this many election timeouts.
 constexpr int kTimeoutsOfForceMax = 10;
 
 bool holds(const NodeStatus& status, const PlaceSet& places) {
@@ -50,6 +51,7 @@ void Founder::force() {
 
 void Founder::choose() {
   is_chosen_ = true;
+  forced_at_ = node_.environment.now();
   retry_at_ = {};
 }
 
@@ -112,6 +114,10 @@ void Founder::step() {
   if (stage_ != Stage::Idle) {
     return;
   }
+  // An operator's command must not cover the writes of a leader that goes on serving.
+  const bool is_recent = node_.environment.now() - forced_at_ <
+                         node_.settings.log.election_timeout * kTimeoutsOfForceMax;
+  is_chosen_ = is_chosen_ && is_recent;
   const std::optional<base::Millis> delay = patience();
   if (!delay) {
     needed_since_.reset();
@@ -120,9 +126,7 @@ void Founder::step() {
     retry_.reset();
     has_awaited_election_ = false;
     // A leader that cannot bring this replica back is about to step down, and the operator's
-    // command must outlast it. It must not cover the writes of a leader that goes on serving.
-    const bool is_recent = node_.environment.now() - forced_at_ <
-                           node_.settings.log.election_timeout * kTimeoutsOfForceMax;
+    // command must outlast it.
     is_forced_ = is_forced_ && is_recent && directory_.lags_behind_log(*range_.range);
     return;
   }
