@@ -20,10 +20,10 @@ import { code } from "./widgets.js";
  */
 
 const REFILL_CAUSES = {
-  clock: "Its clock was stepped.",
-  lost_entries: "Its store came back without writes that it had confirmed.",
-  bypass: "Writes to its store have bypassed the ring.",
-  damage: "Its stored data was damaged, so check the disk.",
+  clock: "its clock was stepped",
+  lost_entries: "the store came back without writes that it had confirmed",
+  bypass: "writes have bypassed the ring",
+  damage: "its data was damaged",
 };
 
 // The alert rules have the same thresholds.
@@ -268,7 +268,7 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
     grows(({ convergence }) => convergence?.store_resets) &&
       problem("warn", "This node's store has lost its data.", "The node copies it back from the other replicas."),
     ...Object.entries(REFILL_CAUSES).map(([reason, cause]) => grows(({ convergence }) => convergence?.refills[reason]) &&
-      problem("warn", "This node has doubted its store, and copies it anew from the other replicas.", cause)),
+      problem("warn", `This node has doubted its store, because ${cause}.`, "It copies the keys anew from the other replicas.")),
     grows(({ convergence }) => convergence && convergence.hints.dropped + convergence.hints.disk_error) &&
       problem("warn", "This node loses hints.", "The failed nodes will catch up more slowly. Check hint_store_max_bytes and the disk."),
     grows(({ convergence }) => convergence?.content_mismatches) &&
