@@ -1,6 +1,6 @@
-"""A ring of a release without ring ids is upgraded node by node under load, and gains its id without a command.
+"""A ring of an earlier release is upgraded node by node under load. It keeps its id, or gains one without a command.
 
-KVFERRY_OLD_BINARY names that release, which may speak protocol 1 or 2.
+KVFERRY_OLD_BINARY names that release, which may speak any protocol.
 """
 
 import contextlib
@@ -18,11 +18,11 @@ from support.serial_history import SerialWorkload
 OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 STRING_COMMANDS = [(kind, command) for kind, command in COMMANDS if kind in ("counter", "register", "mixed")]
 
-pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY does not name a release without ring ids")
+pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
 
 
 def identities(ring) -> set:
-    """Returns the different pairs of ring id and generation that the nodes report. A released node reports neither."""
+    """Returns the different pairs of ring id and generation that the nodes report. A node before 0.3.0 reports neither."""
     return {(report.get("ring_id", ""), report.get("generation", 0)) for report in map(ring.report, ring.nodes)}
 
 
@@ -58,7 +58,7 @@ def serial_load(ring):
 
 @pytest.mark.parametrize("restart", [restarted, upgraded_in_place])
 @pytest.mark.parametrize("kind", ["redis", "durable-redis"])
-def test_an_upgraded_ring_gains_an_id_and_loses_nothing(tmp_path, kind, restart):
+def test_an_upgraded_ring_has_one_id_and_loses_nothing(tmp_path, kind, restart):
     is_redis = kind == "redis"
     with FaultyRing(tmp_path, engine_in_turn(is_redis), kind=kind) as ring:
         with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
@@ -70,19 +70,21 @@ def test_an_upgraded_ring_gains_an_id_and_loses_nothing(tmp_path, kind, restart)
         values["key:0"] = None
         # Protocol 1 is not strictly serializable, so its rings get only the weaker check until the upgrade is complete.
         has_logs = ring.report(ring.nodes[0]).get("protocol", 1) >= 2
+        old_identity = wait_one_identity(ring) if "ring_id" in ring.report(ring.nodes[0]) else ("", 0)
 
         clients = [(node, "DC_QUORUM") for node in ring.nodes * 2]
         with Workload(ring, clients, commands=COMMANDS if is_redis else STRING_COMMANDS) as workload:
             with serial_load(ring) if has_logs else contextlib.nullcontext():
                 for node in ring.nodes:
                     workload.wait_acknowledged(100)
-                    assert identities(ring) == {("", 0)}
+                    assert identities(ring) == {old_identity}
                     with restart(ring, node):
                         workload.wait_acknowledged(50)
                     ring.wait_serving()
                     if has_logs:
                         ring.wait_healthy()
                 identity = wait_one_identity(ring.wait_healthy())
+                assert old_identity in (identity, ("", 0))
                 workload.wait_acknowledged(100)
         keys = values.keys() | {request.key for request in workload.requests}
         upgraded = stored_contents(ring, is_redis, keys)
