@@ -9,7 +9,7 @@ from support.converging_ring import ConvergingRing, name_of
 from support.kvferry import run
 from support.redis import RedisServer
 from support.ring import engine_in_turn
-from support.ring_backup import address_of, succeeds
+from support.ring_backup import address_of
 
 KEYS = ["order:%d" % number for number in range(20)]
 BOTH_STORES = ["redis", pytest.param("durable-redis", marks=pytest.mark.slow)]
@@ -68,6 +68,10 @@ class VolumeRing(ConvergingRing):
 
         return self.wait(ask_all, "every node reports: " + words)
 
+    def choose(self, node):
+        """A node reports a caller's dispute at once, but acts only on the answer to its own call, which follows a moment later."""
+        self.wait(lambda: run("ring", "force", address_of(node)).returncode == 0, "the node accepts the choice")
+
     def write(self, node, value: bytes):
         with self.strings(node) as client:
             for key in KEYS:
@@ -107,7 +111,7 @@ def test_the_volume_of_a_drill_stays_out_until_the_operator_chooses(tmp_path, ki
         assert [ring.stored_values(node) for node in ring.nodes] == [{b"paid"}, {b"paid"}, {b"test"}]
 
         ring.write(second, b"shipped")
-        succeeds("force", second)
+        ring.choose(second)
         ring.wait_healthy()
         ring.wait_value(b"shipped")
 
@@ -154,6 +158,6 @@ def test_the_intact_replica_keeps_the_writes_that_a_stale_majority_lacks(tmp_pat
         assert name_of(intact) in advice and "kvferry ring force" in advice
         assert [ring.stored_values(node) for node in ring.nodes] == [{b"open"}, {b"paid"}, {b"open"}]
 
-        succeeds("force", intact if value == b"paid" else stale)
+        ring.choose(intact if value == b"paid" else stale)
         ring.wait_value(value)
         ring.wait_healthy()
