@@ -70,7 +70,7 @@ TEST(ConvergenceJson, ReadsTheReportOfANodeWithoutLogs) {
   std::string json = compose_report_json(make_report_sample());
   json.replace(json.find(R"(,"protocol")"), std::string::npos, "}");
   const std::size_t counters = json.find(R"(,"elections_won")");
-  json.erase(counters, json.find('}', counters) - counters);
+  json.erase(counters, json.find("}}", counters) + 1 - counters);
   EXPECT_THAT(rewritten(json),
               HasSubstr(R"("protocol":1,"ranges":[],"ring_id":"","generation":0,"notices":[]})"));
 }
