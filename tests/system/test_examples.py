@@ -129,7 +129,8 @@ def test_the_ring_demo_runs_each_job_once_although_the_leader_dies(demo):
     assert list(EXAMPLES.rglob("*.py")) == [RING / "job_queue.py"]
     output, _ = demo.communicate(timeout=600)
     assert demo.returncode == 0, output
-    assert "dc1/b/0 down" in output and "has logged 0 errors" in output, output
+    rack = output.partition("Kill the leader, node ")[2][:1]
+    assert "dc1/%s/0 down" % rack in output and "has logged 0 errors" in output, output
     assert output.count("each of the 150 jobs has run once") == 3, output
 
 
