@@ -96,7 +96,8 @@ def test_short_lived_keys_do_not_fill_a_store(tmp_path, kind):
             assert watcher.value("WATCH", "lock") == b"OK"
             assert [rival.value("SET", "lock", 1), rival.value("DEL", "lock")] == [b"OK", 1]
             write_short_lived_keys(ring, 15_000)
-            assert all(ring.report(node)["counters"]["purged"] > 0 for node in ring.nodes)
+            # Two nodes suffice for the writes, so the third may still be sweeping.
+            ring.wait(lambda: all(ring.report(node)["counters"]["purged"] > 0 for node in ring.nodes), "each node has purged")
             assert [watcher.value("MULTI"), watcher.value("GET", "lock"), watcher.value("EXEC")] == [b"OK", b"QUEUED", None]
         assert not any(ring.report(node)["counters"]["store_resets"] for node in ring.nodes)
         ring.wait_stored(lasting)
