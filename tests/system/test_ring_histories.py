@@ -69,7 +69,7 @@ class VolumeRing(ConvergingRing):
         return self.wait(ask_all, "every node reports: " + words)
 
     def choose(self, node):
-        """A node reports a caller's dispute at once, but acts only on the answer to its own call, which follows a moment later."""
+        """A node reports a caller's dispute at once, but acts only on the answer to its own call, which follows shortly."""
         self.wait(lambda: run("ring", "force", address_of(node)).returncode == 0, "the node accepts the choice")
 
     def write(self, node, value: bytes):
