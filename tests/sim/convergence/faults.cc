@@ -191,6 +191,7 @@ void Faults::restart_store(Machine& machine, Fault fault) {
     return;
   }
   machine.has_lost_data = true;
+  machine.server.damaged_stripes = 0;  // The damaged blocks are gone with the store's files.
   if (fault == Fault::StoreRestartFromSnapshot && machine.snapshot) {
     run_.count("stores restarted from a snapshot");
     const base::Result<NodeState> state = parse_node_state(machine.snapshot->state);
