@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <iostream>
+#include <limits>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -280,6 +281,39 @@ TEST_P(Doubting, ANodeThatRanWithoutConvergenceDropsWhatItWroteThen) {
   stage.cluster.start(machine);
   stage.run_for(Seconds(10));
   EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, ACopyingAndALaggingReplicaGoOnWithoutTheDamagedOne) {
+  DoubtStage stage(GetParam());
+  stage.isolate(2);
+  stage.ask(0, Kind::Append);
+  const Entry acknowledged = stage.stored(0);
+  stage.isolate(0);
+  stage.send(0, Kind::Append, "b");
+  stage.await("an entry that must be rolled back",
+              [&] { return stage.stored(0, 'b').is_present(); });
+
+  // Under the next leader, seat 0 cannot finish its copy, and seat 2 gets no entry.
+  bool is_copying = false;
+  stage.drops = [&](const Sent& sent) {
+    is_copying = is_copying || (sent.from == 0 && sent.is<log::PositionRequest>());
+    return sent.is<log::PositionReply>() || sent.is<log::Append>();
+  };
+  stage.heal(1, 2);
+  stage.elect(1);
+  stage.rejoin(0);
+  stage.await("the copy", [&] { return is_copying; });
+  EXPECT_EQ(stage.stored(2), stage.value);
+
+  stage.node(1).server.damaged_stripes = std::numeric_limits<std::uint16_t>::max();
+  stage.node(1).process->store().disconnect();
+  stage.await("the doubt", [&] { return stage.reports(0, "its stored data is damaged"); });
+  stage.drops = {};
+  stage.only_candidate.reset();
+  stage.await("the refill", [&] { return stage.refills(1) == 1; });
+  EXPECT_EQ(stage.stored(0), acknowledged);
+  EXPECT_EQ(stage.stored(2), acknowledged);
   EXPECT_EQ(stage.finish(), "");
 }
 

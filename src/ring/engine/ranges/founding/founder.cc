@@ -27,6 +27,11 @@ bool holds(const NodeStatus& status, const PlaceSet& places) {
   return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
 }
 
+bool is_closed_by_damage(const NodeStatus& status) {
+  const Doubt doubt = status.doubt();
+  return !status.is_store_ready && doubt.awaits_refill() && doubt.reason == DoubtReason::Damage;
+}
+
 }  // namespace
 
 Founder::Founder(NodeContext& node, const Collaborators& collaborators,
@@ -197,8 +202,12 @@ void Founder::complete(SurveyResult& result) const {
       continue;
     }
     const bool may_have_voted = is_moving || node_.peers.at(id).is_local;
-    if (may_have_voted) {
-      result.absent.insert(id);
+    if (!may_have_voted) {
+      continue;
+    }
+    result.absent.insert(id);
+    if (status != nullptr && node_.peers.is_responsive(id) && is_closed_by_damage(*status)) {
+      result.damaged.insert(id);
     }
   }
   for (const ListedMember& member : node_.members.list().members) {

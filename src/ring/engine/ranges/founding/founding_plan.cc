@@ -112,6 +112,17 @@ class PiecePlanner {
     return absent == voters.end() ? 0 : *absent;
   }
 
+  /// Returns an absent voter whose data could spare the range a merge, or 0. A damaged store does
+  /// not return by itself, and is refilled only once the others are up to date. They go on without
+  /// it if they are proven to have all committed entries. One of two voters confirms entries while
+  /// it copies, so it proves nothing.
+  NodeId find_awaited(std::vector<NodeId> voters, bool has_all_commits) const {
+    if (has_all_commits && voters.size() > 2 && has_witnesses(voters)) {
+      std::erase_if(voters, [this](NodeId voter) { return result_.damaged.contains(voter); });
+    }
+    return find_absent(voters);
+  }
+
   bool is_abandoned(const LogConfig& config) const {
     return std::ranges::find_first_of(config.voters, result_.abandoned) != config.voters.end();
   }
@@ -200,7 +211,8 @@ class PiecePlanner {
     std::set<NodeId> sources(result_.voters.begin(), result_.voters.end());
     for (const auto& [ballot, config] : configs_) {
       std::ranges::copy(authorities_of(*config), std::inserter(sources, sources.end()));
-      plan.awaited = std::max(plan.awaited, repeats_merge ? 0 : find_absent(config->voters));
+      const NodeId awaited = repeats_merge ? 0 : find_awaited(config->voters, best.has_value());
+      plan.awaited = std::max(plan.awaited, awaited);
     }
     if (!best && !configs_.empty() && settings_.has(Safeguard::RemovedVoter)) {
       const std::vector<NodeId>& voters = configs_.rbegin()->second->voters;

@@ -26,6 +26,8 @@ struct SurveyResult {
   std::map<NodeId, SurveyReply> replies{};
   /// The members that may have voted in a log, have not answered, and may return with data.
   std::set<NodeId> absent{};
+  /// The absent members that are running, but whose stores have closed over damaged data.
+  std::set<NodeId> damaged{};
   /// The nodes that were removed without `force`. They may be alive, with writes that others lack.
   std::set<NodeId> removed{};
   std::map<NodeId, Stamp> incarnations{};  // Of the voters.
