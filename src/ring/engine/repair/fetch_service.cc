@@ -36,6 +36,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   void load_wave(std::size_t count) {
+    // The store may just have dropped the keys of the last wave, and kept their versions.
+    node_.clock_watch.check();
     const bool is_for_log = request_.leader && !request_.leader->ballot.is_zero();
     if (!node_.state.is_current(generation_) || node_.state.is_withdrawn() ||
         (is_for_log && !is_source_for(*request_.leader))) {
