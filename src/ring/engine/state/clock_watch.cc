@@ -16,6 +16,10 @@ namespace {
 
 /// Steps on different hosts count as one if they are at most this many status intervals apart.
 constexpr int kIntervalsBetweenSharedSteps = 30;
+/// After this many status intervals, the partners have heard of a doubt. The first statuses on a
+/// link cannot carry it.
+constexpr int kIntervalsToTellPartners = 2;
+static_assert(kIntervalsToTellPartners < kIntervalsAfterStep, "a refill must not begin earlier");
 /// With fewer other clocks, a node cannot tell whose is wrong.
 constexpr std::size_t kClocksToJudgeMin = 2;
 
@@ -89,6 +93,8 @@ bool ClockWatch::is_shared(const Episode& episode) const {
   if (episode.machine_steps != 1 || !has_store_followed) {
     return false;
   }
+  const bool have_partners_heard = node_.environment.now() - state_.doubted_at() >=
+                                   node_.settings.status_interval * kIntervalsToTellPartners;
   std::size_t agreeing = 0;
   for (const NodeId partner : node_.layout().partners()) {
     const std::optional<std::int64_t> offset_ms = offset_to(partner);
@@ -99,8 +105,9 @@ bool ClockWatch::is_shared(const Episode& episode) const {
     const bool is_as_before =
         baseline != baselines_.end() && !is_step(*offset_ms - baseline->second.offset_ms);
     // After a power loss, time synchronization may step each clock by another amount, and before
-    // the nodes have met.
-    const bool was_set_too = episode.stepped_partners.contains(partner) && !is_step(*offset_ms);
+    // the nodes have met. The partner's only evidence is then this node's doubt, which must last.
+    const bool was_set_too =
+        have_partners_heard && episode.stepped_partners.contains(partner) && !is_step(*offset_ms);
     if (!is_as_before && !was_set_too) {
       return false;
     }
