@@ -109,7 +109,7 @@ TEST_P(Doubting, ClocksThatAreAllSetSoonAfterAPowerLossNeedNoOperator) {
   }
   stage.run_for(Seconds(60));
   for (const MemberIndex seat : {0U, 1U, 2U}) {
-    stage.node(seat).clock_offset_ms = -10'000 * (std::int64_t{seat} + 1);
+    stage.node(seat).clock_offset_ms = -10'000 * static_cast<std::int64_t>(seat + 1);
     stage.cluster.start(stage.node(seat));
   }
   for (Machine* const machine : stage.cluster.members()) {
@@ -172,6 +172,26 @@ TEST_P(Doubting, DoubtWaitsForAMissingReplicaAndSurvivesARestart) {
   stage.cluster.start(stage.node(2));
   stage.await_trust();
   EXPECT_EQ(stage.refills(0), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, ABrieflyLostLinkDoesNotMakeAWrongReplicaLead) {
+  DoubtStage stage(GetParam());
+  stage.cut(0, 2);
+  stage.cut(1, 2);
+  stage.ask(0, Kind::Append);
+  const Entry latest = stage.stored(0);
+  const std::size_t intact = stage.node(1).address.machine;
+  stage.hook = [intact](Transmission& message) {
+    message.breaks_connection = message.from == intact || message.to == intact;
+  };
+  stage.flicker({0});
+  stage.rejoin(2);
+  stage.run_for(Seconds(3));
+  EXPECT_NE(stage.cluster.leader(), &stage.node(0));
+  stage.hook = {};
+  stage.await_trust();
+  EXPECT_EQ(stage.stored(0), latest);
   EXPECT_EQ(stage.finish(), "");
 }
 
