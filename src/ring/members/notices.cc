@@ -35,6 +35,14 @@ constexpr std::string_view kReplacedText =
     "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
     "place back, stop its successor and run `kvferry ring join` on it";
 
+/// Falls back on the name with which the node has answered. Either argument may be null.
+std::string name_in_notice(const RosterEntry* entry, const Hello* answer) {
+  if (entry != nullptr) {
+    return name_of(*entry);
+  }
+  return answer == nullptr ? "the node" : name_of(answer->entry);
+}
+
 }  // namespace
 
 std::string Notices::advise_outsider() const {
@@ -90,8 +98,7 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   const auto there = [&](Kind kind, std::string_view text) {
     const RosterEntry* entry =
         discovered != context_.discovered.end() ? &discovered->second.entry : known;
-    entry = entry == nullptr && answer != nullptr ? &answer->entry : entry;
-    return notice_of(kind, entry == nullptr ? "the node" : name_of(*entry), contact.address, text);
+    return notice_of(kind, name_in_notice(entry, answer), contact.address, text);
   };
   if (contact.link() == LinkState::TlsFailed) {
     return there(Kind::Tls,

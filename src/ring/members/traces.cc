@@ -17,8 +17,8 @@ constexpr std::size_t kRacksForDisputesMin = 3;
 constexpr std::size_t kNamedMembersMax = 4;
 
 const HelloTrace& trace_of(const Hello& hello) {
-  static const HelloTrace none;
-  return hello.trace ? *hello.trace : none;
+  static const HelloTrace kNone;
+  return hello.trace ? *hello.trace : kNone;
 }
 
 /// Returns the last mark of the host that has the member's place. One from before its last

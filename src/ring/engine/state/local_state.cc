@@ -39,6 +39,24 @@ std::vector<StoredReplica> reloaded_replicas(const base::Result<NodeState>& stor
   return is_reloaded ? stored->log.replicas : std::vector<StoredReplica>();
 }
 
+/// Corrects what this node's own store says about its integrity. Returns whether the store has lost
+/// entries that it had confirmed.
+bool review_opening(const NodeState& stored, LocalStateHost& host, members::Members& members,
+                    StoreOpening& opening) {
+  const bool claims_all_writes = opening.is_intact || has_kept_all_writes(stored, opening);
+  // Such a store's data is that of an earlier position, as after a restart from older files.
+  const bool has_lost_entries = claims_all_writes && host.has_lost_entries(opening.hard_states);
+  opening.has_reloaded = opening.has_reloaded || has_lost_entries;
+  // Another volume may have taken the store's place while this process ran.
+  opening.is_intact = claims_all_writes && !has_lost_entries && members.traces().is_latest(stored);
+  return has_lost_entries;
+}
+
+/// Returns no cause for a new store, or if a doubt already explains the loss.
+std::string_view cause_of_loss(bool was_known, const Doubt& doubt) {
+  return was_known && !doubt.exists() ? "the store has restarted, was flushed or was replaced" : "";
+}
+
 }  // namespace
 
 void LocalState::on_store_opened(StoreOpening opening) {
@@ -49,14 +67,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   }
   const bool is_own = stored && stored->owner == state_.owner;
   const bool had_id = members_.list().version.ring_id != 0;
-  opening.is_intact = opening.is_intact || (is_own && has_kept_all_writes(*stored, opening));
-  // Such a store's data is that of an earlier position, as after a restart from older files.
-  const bool has_lost_entries =
-      is_own && opening.is_intact && host_.has_lost_entries(opening.hard_states);
-  opening.is_intact = opening.is_intact && !has_lost_entries;
-  opening.has_reloaded = opening.has_reloaded || has_lost_entries;
-  // Another volume may have taken the store's place while this process ran.
-  opening.is_intact = opening.is_intact && (!is_own || members_.traces().is_latest(*stored));
+  const bool has_lost_entries = is_own && review_opening(*stored, host_, members_, opening);
   const bool is_intact = is_own && opening.is_intact;
   if (!members_.on_store_opened(stored ? &*stored : nullptr, is_own, is_intact,
                                 opening.has_records)) {
@@ -90,9 +101,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
   has_loaded_ = true;
   if (!is_intact) {
     node_.counters.store_resets += static_cast<std::uint64_t>(was_known);
-    lose_data(was_known && !doubt().exists()
-                  ? "the store has restarted, was flushed or was replaced"
-                  : "");
+    lose_data(cause_of_loss(was_known, doubt()));
     follow_loss(has_lost_entries);
   }
   state_.syncs_writes = opening_.syncs_writes;

@@ -13,14 +13,13 @@ namespace {
 
 /// Tries every hash_tag, of which there are few enough, because one has two characters or none.
 std::optional<std::string> find_tag(std::uint64_t owner, NodeId self, ring::RingOptions options) {
-  constexpr int kFirst = std::numeric_limits<char>::min();
-  constexpr int kLast = std::numeric_limits<char>::max();
+  constexpr unsigned kByteMax = std::numeric_limits<unsigned char>::max();
   options.hash_tag.clear();
   if (state_owner_of(self, options) == owner) {
     return options.hash_tag;
   }
-  for (int open = kFirst; open <= kLast; ++open) {
-    for (int close = kFirst; close <= kLast; ++close) {
+  for (unsigned open = 0; open <= kByteMax; ++open) {
+    for (unsigned close = 0; close <= kByteMax; ++close) {
       options.hash_tag = {static_cast<char>(open), static_cast<char>(close)};
       if (state_owner_of(self, options) == owner) {
         return options.hash_tag;
