@@ -333,7 +333,7 @@ TEST_P(Doubting, ACopyingAndALaggingReplicaGoOnWithoutTheDamagedOne) {
   stage.only_candidate.reset();
   stage.await("the refill", [&] { return stage.refills(1) == 1; });
   EXPECT_EQ(stage.stored(0), acknowledged);
-  EXPECT_EQ(stage.stored(2), acknowledged);
+  stage.await("the copy of the lagging replica", [&] { return stage.stored(2) == acknowledged; });
   EXPECT_EQ(stage.finish(), "");
 }
 

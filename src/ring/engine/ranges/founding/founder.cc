@@ -27,9 +27,12 @@ bool holds(const NodeStatus& status, const PlaceSet& places) {
   return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
 }
 
-bool is_closed_by_damage(const NodeStatus& status) {
-  const Doubt doubt = status.doubt();
-  return !status.is_store_ready && doubt.awaits_refill() && doubt.reason == DoubtReason::Damage;
+bool is_closed_by_damage(const NodeStatus* status) {
+  if (status == nullptr || status->is_store_ready) {
+    return false;
+  }
+  const Doubt doubt = status->doubt();
+  return doubt.awaits_refill() && doubt.reason == DoubtReason::Damage;
 }
 
 }  // namespace
@@ -206,7 +209,7 @@ void Founder::complete(SurveyResult& result) const {
       continue;
     }
     result.absent.insert(id);
-    if (status != nullptr && node_.peers.is_responsive(id) && is_closed_by_damage(*status)) {
+    if (is_closed_by_damage(node_.peers.status(id))) {
       result.damaged.insert(id);
     }
   }
