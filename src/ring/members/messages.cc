@@ -5,6 +5,14 @@
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence::members {
+namespace {
+
+/// If this is inlined, g++ 12 warns that the empty optionals are not initialized.
+[[gnu::noinline]] bool get_later_fields(Decoder& decoder, Hello& hello) {
+  return decoder.get(hello.trace) && decoder.get(hello.profile);
+}
+
+}  // namespace
 
 base::Result<Hello> parse_hello(std::string_view bytes) {
   const auto problem = [](std::string text) {
@@ -14,7 +22,7 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   Decoder decoder(bytes);
   const auto get_all = [&decoder](auto&... field) { return (decoder.get(field) && ...); };
   if (!std::apply(get_all, Hello::first_fields(hello)) ||
-      (hello.format > kFirstHelloFormat && !get_all(hello.trace, hello.profile))) {
+      (hello.format > kFirstHelloFormat && !get_later_fields(decoder, hello))) {
     return problem("the hello is incomplete");
   }
   if (hello.format == 0 || (hello.format <= kHelloFormat && !decoder.rest().empty())) {

@@ -35,7 +35,7 @@ TEST(FurtherMember, IsAddedAloneInItsGeneration) {
   Rig rig(list_of("abc"));
   for (const char rack : {'x', 'y'}) {
     Hello hello = newcomer(rack, list_of("abc"));
-    hello.clock.origin = static_cast<std::uint32_t>(rack);
+    hello.clock.origin = static_cast<unsigned char>(rack);
     rig.seeds[rack] = std::string(1, rack);
     rig.start(rig.seeds[rack], hello);
   }
