@@ -134,6 +134,8 @@ def test_tls_lua_and_host_names_work_on_the_oldest_glibc(old_root: Path, tmp_pat
     cleanup.add(server.kill)
     server.wait_listening(front)
     with TlsWire(front, client_context(authority.own), seconds=PATIENCE_SECONDS) as client:
+        # The listeners open before the backend's name is resolved.
+        wait_for(lambda: client.ask_line(b"get k\r\n") == b"END\r\n", PATIENCE_SECONDS, "the backend has an address")
         client.ask(storage("set", "k", b"value"), b"STORED\r\n")
         client.ask(b"get k\r\n", value_reply("k", b"value") + b"END\r\n")
         client.ask(b"get math\r\n", b"SERVER_ERROR 1024 3 5.000\r\n")
