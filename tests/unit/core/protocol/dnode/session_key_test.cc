@@ -68,7 +68,8 @@ TEST(RingKey, OpensWhatItHasClosedAndNothingElse) {
   std::string damaged = *data;
   damaged[64] = static_cast<char>(damaged[64] ^ 1);
   EXPECT_EQ(key->decrypt(damaged), std::nullopt);
-  EXPECT_EQ(key->decrypt(data->substr(1)), std::nullopt);
+  // The first byte may be zero, and the rest is then the same number.
+  EXPECT_EQ(key->decrypt(data->substr(0, data->size() - 1)), std::nullopt);
   EXPECT_EQ(key->decrypt("d"), std::nullopt);
   EXPECT_EQ(key->decrypt(std::string(128, '\xFF')), std::nullopt);
 }
