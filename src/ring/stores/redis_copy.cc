@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/number_text.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/backup.h"
 #include "ring/model/grace.h"
