@@ -14,6 +14,7 @@
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/batch.h"
 
 namespace kvferry::convergence {
 namespace {
