@@ -1,6 +1,5 @@
 #include "core/protocol/dnode/session_key.h"
 
-#include <cstdio>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -23,12 +22,12 @@ using kvferry::test::TempFolder;
 /// Writes `key`, which is freed; with a password when one is given.
 std::string write_key(const TempFolder& folder, EVP_PKEY* key, const char* password = nullptr) {
   const std::string path = folder.file("made.pem");
-  std::FILE* const file = std::fopen(path.c_str(), "w");
+  BIO* const file = BIO_new_file(path.c_str(), "w");
   KVF_CHECK(file != nullptr && key != nullptr);
   const EVP_CIPHER* const cipher = password == nullptr ? nullptr : EVP_aes_128_cbc();
-  KVF_CHECK(PEM_write_PKCS8PrivateKey(file, key, cipher, password, password == nullptr ? 0 : 4,
-                                      nullptr, nullptr) == 1);
-  std::fclose(file);
+  KVF_CHECK(PEM_write_bio_PKCS8PrivateKey(file, key, cipher, password, password == nullptr ? 0 : 4,
+                                          nullptr, nullptr) == 1);
+  KVF_CHECK(BIO_free(file) == 1);
   EVP_PKEY_free(key);
   return path;
 }
