@@ -188,6 +188,9 @@ def test_two_damaged_replicas_wait_for_the_third_and_lose_nothing(tmp_path):
         with ring.strings(damaged[0]) as client:
             ring.wait(lambda: client.set("new", b"value"), "the damaged replicas take a write")
         values["new"] = b"value"
+        # An earlier forced refill has left these files, and only the operator may delete them.
+        kept = damaged[0].store.path / "damaged" / "earlier"
+        kept.mkdir(parents=True)
 
         ring.start(intact)
         for node in damaged:
@@ -195,6 +198,8 @@ def test_two_damaged_replicas_wait_for_the_third_and_lose_nothing(tmp_path):
         ring.wait_healthy()
         check_keys(ring, values)
         assert refills(ring, intact) == {}
+        ring.wait(lambda: set(kept.parent.glob("*")) <= {kept}, "the files of this refill are deleted")
+        assert kept.exists()
 
 
 @SLOW

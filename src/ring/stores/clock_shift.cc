@@ -1,8 +1,22 @@
 #include "ring/stores/clock_shift.h"
 
+#include <algorithm>
 #include <chrono>
 
 namespace kvferry::convergence {
+
+std::optional<std::int64_t> lead_of_pool(std::span<const std::optional<std::int64_t>> leads_ms) {
+  std::int64_t lead_ms = 0;
+  std::int64_t lag_ms = 0;
+  for (const std::optional<std::int64_t>& own_ms : leads_ms) {
+    if (!own_ms) {
+      return std::nullopt;
+    }
+    lead_ms = std::max(lead_ms, *own_ms);
+    lag_ms = std::min(lag_ms, *own_ms);
+  }
+  return lead_ms + lag_ms;
+}
 
 std::int64_t ClockShift::seconds_for(const Reading& reading,
                                      std::int64_t ring_base_ms) const noexcept {

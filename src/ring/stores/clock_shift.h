@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include "core/base/clock.h"
 
@@ -16,6 +17,11 @@ namespace kvferry::convergence {
 
 /// Clocks that differ by no more than this, beyond the error of the reading, count as equal.
 inline constexpr base::Millis kClockTolerance{1'000};
+
+/// Returns one lead for a pool, given how far each server's clock is ahead of this machine's. It
+/// adds the largest lead to the largest lag, so that it jumps only if a server's clock does. For
+/// the same reason it is unknown until every server has been measured.
+std::optional<std::int64_t> lead_of_pool(std::span<const std::optional<std::int64_t>> leads_ms);
 
 class ClockShift {
  public:

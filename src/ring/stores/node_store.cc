@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "core/base/check.h"
+#include "ring/stores/clock_shift.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
@@ -308,20 +309,13 @@ class PoolStore final : public NodeStore {
     return (has_label ? place_.pool->options.servers[index].label + ": " : "") + std::string(text);
   }
 
-  /// Adds the largest lead to the largest lag, so that the result jumps only if a server's clock
-  /// does. For the same reason it is unknown until every server has been measured.
   std::optional<std::int64_t> clock_lead_ms() const {
-    std::int64_t lead_ms = 0;
-    std::int64_t lag_ms = 0;
+    std::vector<std::optional<std::int64_t>> leads_ms;
+    leads_ms.reserve(members_.size());
     for (const std::unique_ptr<Member>& member : members_) {
-      const std::optional<std::int64_t>& own_ms = member->figures.clock_lead_ms;
-      if (!own_ms) {
-        return std::nullopt;
-      }
-      lead_ms = std::max(lead_ms, *own_ms);
-      lag_ms = std::min(lag_ms, *own_ms);
+      leads_ms.push_back(member->figures.clock_lead_ms);
     }
-    return lead_ms + lag_ms;
+    return lead_of_pool(leads_ms);
   }
 
   void on_member_measured() {

@@ -1,5 +1,9 @@
 #include "ring/stores/clock_shift.h"
 
+#include <cstdint>
+#include <optional>
+#include <vector>
+
 #include <gtest/gtest.h>
 
 namespace kvferry::convergence::clock_shift_test {
@@ -31,6 +35,15 @@ TEST(ClockShift, FollowsACorrectionOfTheRingsClockAtOnce) {
   EXPECT_EQ(shift.seconds(), -600);
   shift.on_ring_corrected(0);
   EXPECT_EQ(shift.seconds(), 0);
+}
+
+TEST(PoolClock, ItsLeadJumpsOnlyIfTheClockOfAServerDoes) {
+  using Leads = std::vector<std::optional<std::int64_t>>;
+  EXPECT_EQ(lead_of_pool(Leads{5'000, std::nullopt}), std::nullopt);
+  // With jitter, either server may have the larger offset.
+  EXPECT_EQ(lead_of_pool(Leads{5'001, -5'000, 0}), 1);
+  EXPECT_EQ(lead_of_pool(Leads{5'000, -5'001, 0}), -1);
+  EXPECT_EQ(lead_of_pool(Leads{5'000, -5'000, 60'000}), 55'000);
 }
 
 }  // namespace
