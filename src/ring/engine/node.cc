@@ -79,11 +79,11 @@ void Node::run_jobs(bool has_news) {
   failover.step();
   fence.step();
   logs.step();
+  refill.step();  // Nothing may raise a doubt between these two, or a leader would keep its role.
   if (is_full) {
     dispatcher.step();
     transport.step();
   }
-  refill.step();
   recovery.step();
   pressure.step(is_full);
   anti_entropy.step();

@@ -11,6 +11,14 @@
 
 namespace kvferry::convergence::log {
 
+/// How far the values in a replica's store can be trusted. Its versions and its position always
+/// can.
+enum class Trust : std::uint8_t {
+  Full,
+  LastResort,  // Some are wrong or unreadable, but the other voters may lack committed entries.
+  None,        // Some are wrong or unreadable, and the other voters have every committed entry.
+};
+
 struct Context {
   const Group group;
   const MemberIndex self;
@@ -23,6 +31,7 @@ struct Context {
   const Stamp ballot{};  // Identifies the log.
   bool is_stopping = false;
   bool may_lead = true;
+  Trust trust = Trust::Full;
   bool is_closed = false;  // The range has changed, so the leader takes no new requests.
   /// An unordered update on some voter may have discarded the effects of entries up to this one.
   Sequence discarded = 0;

@@ -58,10 +58,11 @@ bool Elector::is_witness() const {
 
 /// A copying replica may not lead. Its store mixes old and new keys and so matches no position, yet
 /// a leader executes requests on its store, and the followers copy from it. A replica in another
-/// datacenter may not lead either, because it is part of no majority.
+/// datacenter may not lead either, because it is part of no majority. Nor may one whose wrong
+/// values would replace the right ones of the other voters.
 bool Elector::can_lead() const {
   return context_.hard_state().standing == Standing::Current &&
-         context_.group.is_voter(context_.self);
+         context_.group.is_voter(context_.self) && context_.trust != Trust::None;
 }
 
 void Elector::campaign_now() {

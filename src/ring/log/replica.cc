@@ -156,6 +156,7 @@ void Replica::handle(MemberIndex from, Body& body) {
     } else if (!leader_ && context_.group.is_voter(from)) {
       if (!follower_) {
         follower_.emplace(context_, guard_, from);
+        sent_end_.reset();
       }
       elector_.on_leader_heard(from);
       follower_->on_message(std::move(body));
@@ -187,9 +188,28 @@ void Replica::handle(MemberIndex /*from*/, LeaderTransfer handover) {
   }
 }
 
+/// Lets a former leader that distrusts its values vote for a candidate with all that it has sent.
+/// The remaining entries are on no other replica, so they are not committed. They may also have run
+/// on the wrong values, so the replica rolls them back.
+void Replica::give_up_unsent_entries(const Position& candidate) {
+  Journal& journal = context_.journal;
+  const bool has_only_unsent_entries = sent_end_ == candidate && candidate < hard_state().position;
+  if (context_.trust == Trust::Full || leader_ || !journal.is_idle() || !has_only_unsent_entries) {
+    return;
+  }
+  KVF_CHECK(!follower_ && context_.group.majority() > 1);
+  journal.mark_copying();
+  journal.edit().position = candidate;
+  journal.edit().lineage.cut(candidate);
+  ++context_.counters.rollbacks;
+}
+
 void Replica::handle(MemberIndex from, VoteRequest& request) {
   if (!request.is_pre_vote) {
     observe(request.term);
+  }
+  if (context_.group.is_voter(from)) {
+    give_up_unsent_entries(request.position);
   }
   elector_.on_message(from, request);
 }
@@ -253,6 +273,7 @@ void Replica::step(base::SteadyTime now) {
     context_.outbox.send(context_.id(), news());
   }
   if (leader_) {
+    sent_end_ = hard_state().position;
     guard_.lead(leader_->tracker().confirmed(), leader_->tracker().stable());
   }
   if (leader_ && !leader_->step()) {

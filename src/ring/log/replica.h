@@ -52,6 +52,8 @@ class Replica {
 
   /// With false, the replica hands the range over, and leads again only if no other one can.
   void set_may_lead(bool may_lead) noexcept { context_.may_lead = may_lead; }
+  /// With Trust::None, the replica still votes and follows, but begins no campaign.
+  void set_trust(Trust trust) noexcept { context_.trust = trust; }
   /// With true, the replica saves each committed position at once.
   void set_stopping(bool is_stopping) noexcept { context_.is_stopping = is_stopping; }
   /// Makes the replica remember its history and its committed position from now on.
@@ -110,6 +112,7 @@ class Replica {
   bool observe(Term term);
 
   void refuse(const SubmissionId& id);
+  void give_up_unsent_entries(const Position& candidate);
 
   Context context_;
   CommitGuard guard_{context_};
@@ -121,6 +124,9 @@ class Replica {
   /// that refuses writes would only depose the leader.
   Ticket handover_probe_{};
   base::SteadyTime handover_end_{};
+  /// The position at the replica's last step as the leader, unless it has followed since. No later
+  /// entry has left this node.
+  std::optional<Position> sent_end_;
 };
 
 }  // namespace kvferry::convergence::log

@@ -36,7 +36,7 @@ struct Doubt {
   enum class Stage : std::uint8_t {
     Trusted,
     Withdrawn,  // The replica neither leads, votes, confirms nor serves.
-    Needed,     // The ring cannot do without it, so it serves, and leads only as a last resort.
+    Needed,     // The ring cannot do without it, so it votes, and leads only as a last resort.
     Refilling,  // It recovers like a replica whose store has lost data.
   };
 
@@ -46,6 +46,10 @@ struct Doubt {
   bool exists() const noexcept { return stage != Stage::Trusted; }
   /// Whether the store may still hold wrong data under valid versions.
   bool awaits_refill() const noexcept { return exists() && stage != Stage::Refilling; }
+  /// Whether the store may return such data. A damaged one returns an error instead.
+  bool distrusts_values() const noexcept {
+    return awaits_refill() && reason != DoubtReason::Damage;
+  }
   bool is_well_formed() const noexcept {
     return stage <= Stage::Refilling && reason <= DoubtReason::Damage;
   }

@@ -145,8 +145,11 @@ struct ReadReply {
   Vote vote{};                   // Its bound is the replica's horizon, or zero before protocol 4.
   std::vector<KeyState> keys{};  // Empty if the store did not run the command.
   std::string reply{};
+  /// Only once all members offer protocol 4: the versions count, but the values must come from
+  /// another replica.
+  std::optional<bool> defers{};
 
-  static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.reply); }
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.reply, self.defers); }
 };
 
 struct Read {
@@ -439,10 +442,12 @@ struct SurveyReply {
   std::vector<StoredReplica> replicas{};
   /// Only in protocol 4: the store was empty, and has since taken keys only from other replicas.
   std::optional<bool> is_refilled{};
+  /// Only in protocol 4: the positions are right, but values may be wrong or unreadable.
+  std::optional<bool> is_unfit_source{};
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.promise, self.is_complete, self.is_leader, self.is_busy,
-                    self.replicas, self.is_refilled);
+                    self.replicas, self.is_refilled, self.is_unfit_source);
   }
 };
 

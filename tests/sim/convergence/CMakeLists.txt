@@ -33,6 +33,7 @@ add_executable(convergence_sim_test
   availability_test.cc
   compound_test.cc
   convergence_sim_test.cc
+  deferring_test.cc
   doubt_test.cc
   failover_test.cc
   files_test.cc

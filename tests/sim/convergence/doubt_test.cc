@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tests/sim/convergence/log_stage.h"
+#include "tests/sim/convergence/doubt_stage.h"
 #include "tests/sim/convergence/random_run.h"
 #include "tests/sim/convergence/store_faults.h"
 #include "tests/sim/seed_runs.h"
@@ -18,46 +18,6 @@ namespace {
 using base::Millis;
 using base::Seconds;
 using Kind = Command::Kind;
-
-/// A serving ring whose stores have expiring keys, and a value for the key a.
-struct DoubtStage : LogStage {
-  explicit DoubtStage(std::uint64_t seed, std::size_t racks = 3)
-      : LogStage(seed, real_layout(racks)) {
-    follow_wall_clocks(cluster, true);
-    ask(0, Kind::Append);
-    run_for(Seconds(2));
-    value = stored(0);
-  }
-
-  /// Sets the clock an hour ahead, and corrects it a moment later.
-  void flicker(std::initializer_list<MemberIndex> seats) {
-    for (const std::int64_t step_ms : {kHourMs, -kHourMs}) {
-      for (const MemberIndex seat : seats) {
-        step_clock(run, node(seat), step_ms);
-      }
-      run_for(Millis(200));
-    }
-  }
-
-  unsigned refills(MemberIndex seat) { return node(seat).server.refills; }
-  bool reports(MemberIndex seat, std::string_view text) {
-    return std::ranges::any_of(report(seat).notices, [text](const Notice& notice) {
-      return notice.kind == Notice::Kind::Doubt && notice.text.find(text) != std::string::npos;
-    });
-  }
-  bool force(MemberIndex seat) {
-    return node(seat).engine()->command({.kind = OperatorCommand::Kind::Force}).has_value();
-  }
-  void await_trust() {
-    simulation.await("the end of all doubt", [this] {
-      return std::ranges::all_of(cluster.members(), [](const Machine* machine) {
-        return machine->engine()->report().blocked_by.empty();
-      });
-    });
-  }
-
-  Entry value;
-};
 
 class Doubting : public ::testing::TestWithParam<std::uint64_t> {};
 INSTANTIATE_TEST_SUITE_P(Seeds, Doubting, ::testing::Range(std::uint64_t{1}, std::uint64_t{5}));
@@ -118,6 +78,54 @@ TEST_P(Doubting, ClocksThatAreAllSetSoonAfterAPowerLossNeedNoOperator) {
   stage.run_for(Seconds(10));
   stage.await_trust();
   EXPECT_EQ(stage.refills(0) + stage.refills(1) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStepOfAllRunningClocksIsNoFaultWhileOneOfFiveNodesIsDown) {
+  DoubtStage stage(GetParam(), real_layout(5));
+  stage.cluster.kill(stage.node(4));
+  stage.run_for(Seconds(2));
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->clock_offset_ms += kHourMs;
+  }
+  stage.run_for(Seconds(10));
+  for (const MemberIndex seat : {0U, 1U, 2U, 3U}) {
+    EXPECT_FALSE(stage.reports(seat, "doubts"));
+    EXPECT_EQ(stage.refills(seat), 0U);
+  }
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AStepOfAllClocksStopsNoRingOfThreeThatLacksANode) {
+  DoubtStage stage(GetParam());
+  stage.cluster.kill(stage.node(2));
+  stage.send(0, Kind::Append);
+  stage.await_stored_write(0);
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->clock_offset_ms += kHourMs;
+  }
+  stage.run_for(Seconds(5));
+  stage.ask(1, Kind::Append);
+  stage.cluster.start(stage.node(2));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0) + stage.refills(1) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AnUpgradeTakesNoSteadyOffsetForAStep) {
+  Layout layout = real_layout();
+  layout.settings.protocol = kListProtocol;
+  DoubtStage stage(GetParam(), layout);
+  // The earlier release has stored no measurement, so the offset may be as old as the ring.
+  stage.simulation.stop_all();
+  stage.node(1).clock_offset_ms = 10'000;
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->protocol = kTailProtocol;
+  }
+  stage.simulation.start_all();
+  stage.run_for(Seconds(10));
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(1), 0U);
   EXPECT_EQ(stage.finish(), "");
 }
 
@@ -244,7 +252,7 @@ TEST_P(Doubting, RepeatedDoubtBacksOffWhileTheOthersServe) {
 }
 
 TEST_P(Doubting, OneOfTwoReplicasRefillsFromTheOther) {
-  DoubtStage stage(GetParam(), 2);
+  DoubtStage stage(GetParam(), real_layout(2));
   stage.flicker({0});
   stage.ask(0, Kind::Append);
   stage.await_trust();
@@ -334,6 +342,45 @@ TEST_P(Doubting, ACopyingAndALaggingReplicaGoOnWithoutTheDamagedOne) {
   stage.await("the refill", [&] { return stage.refills(1) == 1; });
   EXPECT_EQ(stage.stored(0), acknowledged);
   stage.await("the copy of the lagging replica", [&] { return stage.stored(2) == acknowledged; });
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, DamageBeforeAReplicaHasJoinedTheLogAfterAFlushNeedsTheOperator) {
+  DoubtStage stage(GetParam());
+  stage.isolate(2);
+  const std::size_t late = stage.node(2).address.machine;
+  stage.hook = [late](Transmission& message) {
+    message.is_dropped |= message.type == MessageType::Survey && !message.is_reply &&
+                          (message.to == late || message.from == late);
+  };
+  const Clients::Request* const flush = stage.simulation.clients().flush(stage.node(0));
+  stage.await("the flush", [&] { return flush->outcome.has_value(); });
+  stage.run_for(Seconds(5));
+  stage.ask(0, Kind::Append);
+  const Entry acknowledged = stage.stored(0);
+
+  stage.node(0).server.damaged_stripes = std::numeric_limits<std::uint16_t>::max();
+  stage.node(0).process->store().disconnect();
+  stage.run_for(Millis(100));
+  stage.hook = {};
+  stage.rejoin(2);
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.refills(0), 0U);
+  EXPECT_NE(stage.report(1).blocked_by.find("`kvferry ring force`"), std::string::npos);
+  EXPECT_TRUE(stage.force(1));
+  stage.await_trust();
+  EXPECT_EQ(stage.stored(0).content, acknowledged.content);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AnIdleNodeWithoutLogsNoticesAStepThatLastsOneStatusInterval) {
+  Layout layout = real_layout(3, 1);
+  layout.settings.options.ordering_datacenter = ring::kLocalOrdering;
+  DoubtStage stage(GetParam(), layout);
+  step_clock(stage.run, stage.node(0), kHourMs);
+  stage.run_for(layout.settings.status_interval);
+  step_clock(stage.run, stage.node(0), -kHourMs);
+  stage.await("the refill", [&] { return stage.refills(0) == 1; });
   EXPECT_EQ(stage.finish(), "");
 }
 

@@ -457,6 +457,11 @@ void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutc
 void FakeStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
   submit(stripes_of({&key, 1}), {}, delay_load(std::move(done)),
          [this, key, cursor = std::optional<std::string>(terms.cursor)] {
+           if (key == server_.unreadable_key) {
+             has_met_damage_ = true;
+             loop_.after({}, [this] { measure(); });
+             return Loaded{StoreOutcome::Rejected, {.version = server_.image.entries[key].version}};
+           }
            return load_now(key, cursor);
          });
 }

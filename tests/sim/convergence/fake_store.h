@@ -58,6 +58,7 @@ struct StoreServer {
   double stall_chance = 0;      // Of each call, and again of its reply.
   // Of store_faults.h.
   std::uint16_t damaged_stripes = 0;
+  std::string unreadable_key{};  // The store stays open, and rejects each load of this key.
   bool has_expiring_keys = false;
   bool follows_wall_clock = false;
   bool has_wrong_data = false;  // Some values differ from what their versions stand for.

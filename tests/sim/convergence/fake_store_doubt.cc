@@ -52,6 +52,7 @@ void FakeStore::prepare_opening() {
     if (*sets_aside) {
       server_.set_aside = std::exchange(image, {});
       server_.damaged_stripes = 0;
+      server_.unreadable_key.clear();
       has_met_damage_ = false;
     }
     image.is_intact = false;

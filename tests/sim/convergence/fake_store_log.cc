@@ -161,7 +161,13 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
     }));
     store_staged();
   }
-  server_.image.set_hard_state(work.slot, work.hard_state);
+  if (applied.missed.empty()) {
+    server_.image.set_hard_state(work.slot, work.hard_state);
+  } else {
+    // The replica confirms none of these entries, and returns to its earlier hard state. They are
+    // therefore not committed, whatever this one says.
+    server_.image.hard_state[work.slot] = work.hard_state;
+  }
   return applied;
 }
 

@@ -11,6 +11,12 @@ void Faults::inject(Fault fault, Machine& machine, base::Micros duration) {
   if (machine.is_retired || machine.is_outsider) {
     return;
   }
+  // A process that stops before it has saved its doubt may never learn of a step of its clock.
+  const bool stops = fault == Fault::Freeze || fault == Fault::NodeRestart;
+  if (stops && machine.server.has_wrong_data &&
+      !machine.saved_state().value_or(NodeState()).doubts.own.exists()) {
+    return;
+  }
   duration_ = duration;
   const Machine& other = cluster_.any_member();
   Process* const process = machine.process;

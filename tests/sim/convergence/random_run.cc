@@ -1,6 +1,7 @@
 #include "tests/sim/convergence/random_run.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -179,8 +180,9 @@ class RandomRun {
     std::ranges::replace(faults_, Fault::StoreRestartIntact, Fault::StoreOutage);
     const bool is_clock = run_.chance(0.5);
     if (is_clock) {
-      // A replica that the ring cannot do without serves what it has, which the promises exclude.
-      faults_ = {Fault::Scrub, Fault::SlowLink};
+      // A node that stops soon after a step may never know of it, and a planned stop comes late.
+      faults_ = {Fault::Scrub, any_fault_without_loss(run_), any_fault_without_loss(run_)};
+      std::ranges::replace(faults_, Fault::PlannedRestart, Fault::StoreOutage);
     }
     follow_wall_clocks(cluster_, is_clock);
     disturb(Millis(50), 4);
@@ -188,25 +190,51 @@ class RandomRun {
     run_.world().after(run_.up_to(length / 2), [this, is_clock] {
       Machine* const leader = run_.chance(0.6) ? cluster_.leader() : nullptr;
       Machine& machine = leader != nullptr ? *leader : cluster_.any_member();
-      if (cluster_.changing_member != nullptr || !cluster_.may_lose_data(machine)) {
+      // No node notices a step that is made and undone while it does not run.
+      const bool is_unnoticed = is_clock && machine.engine() == nullptr;
+      if (is_unnoticed || cluster_.changing_member != nullptr || !cluster_.may_lose_data(machine)) {
         return;
       }
       machine.has_lost_data = true;
       if (is_clock) {
         step_clock(run_, machine, kHourMs);
-        run_.world().after(Millis(100) + run_.up_to(Millis(600)),
+        // An idle node reads its clock only once in each status interval.
+        run_.world().after(cluster_.layout().settings.status_interval + run_.up_to(Millis(450)),
                            [this, &machine] { step_clock(run_, machine, -kHourMs); });
       } else {
         damage_blocks(run_, machine, run_.up_to(Millis(600)));
       }
     });
     disturb(length, 16);
+    force_after_flush();
     simulation_.settle();
     simulation_.probe();
     simulation_.stop_all();
   }
 
  private:
+  /// A replica that has missed the founding after a flush is no witness until it has copied. If
+  /// damage closes a second store meanwhile, no majority is intact, so the ring asks for the
+  /// operator.
+  void force_after_flush() {
+    const auto is_flushed_and_damaged = [](const Machine* machine) {
+      return machine->server.damaged_stripes != 0 &&
+             !machine->saved_state().value_or(NodeState()).epoch.is_zero();
+    };
+    if (std::ranges::none_of(cluster_.members(), is_flushed_and_damaged)) {
+      return;
+    }
+    run_.world().run_for(Millis(3'000));
+    for (const Machine* const machine : cluster_.members()) {
+      Engine* const engine = machine->engine();
+      if (engine != nullptr &&
+          engine->report().blocked_by.find("no leader without") != std::string::npos) {
+        run_.count("logs forced after a flush and damage");
+        std::ignore = engine->command({.kind = OperatorCommand::Kind::Force});
+      }
+    }
+  }
+
   void add_existing_data() {
     History& history = simulation_.history();
     for (const std::string& key : simulation_.clients().keys()) {

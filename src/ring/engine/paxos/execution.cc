@@ -35,6 +35,12 @@ class ExecuteOperation final : public LockedOperation {
  private:
   void proceed() override {
     const Vote own = vote(acceptor_.permits_ballot(execution_.version.stamp, bound()));
+    // The commands would run on values that may be wrong, so another replica must lead.
+    if (node_.peers.defers(keys_.front())) {
+      unlock();
+      abstain();
+      return;
+    }
     if (!own.is_granted() || !std::ranges::equal(states_, execution_.expected, is_as_expected)) {
       unlock();
       done_({.vote = own});

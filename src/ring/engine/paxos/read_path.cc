@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "ring/engine/paxos/client_request.h"
@@ -133,11 +134,11 @@ class QuorumRead final : public ClientRequest {
     } else if (reply != nullptr && reply->keys.empty() && !reply->reply.empty()) {
       store_error_ = std::move(reply->reply);
     }
-    if (!is_decided_ && tally.has_quorum()) {
+    if (!is_decided_ && tally.has_quorum() && has_trusted_values()) {
       is_decided_ = true;
       node_.silence.on_quorum(*range_, demand(*range_), tally);
       decide();
-    } else if (!is_decided_ && !tally.is_possible()) {
+    } else if (!is_decided_ && (!tally.is_possible() || tally.is_complete())) {
       is_decided_ = true;
       if (tally.has_view_mismatch()) {
         node_.announce();
@@ -158,6 +159,21 @@ class QuorumRead final : public ClientRequest {
            reply->keys.size() == request_.keys.size();
   }
 
+  static bool has_values(const ReadReply& reply) {
+    return !reply.keys.empty() && !reply.defers.value_or(false);
+  }
+
+  /// Whether no version is only on replicas that distrust their values. Otherwise the read waits
+  /// for further replies.
+  bool has_trusted_values() const {
+    for (std::size_t key = 0; key < request_.keys.size(); ++key) {
+      if (!has_values(best_reply(key))) {
+        return false;
+      }
+    }
+    return true;
+  }
+
   void fail() {
     if (!store_error_.empty()) {
       answer(Outcome::Done, std::move(store_error_));
@@ -166,16 +182,21 @@ class QuorumRead final : public ClientRequest {
     }
   }
 
-  const KeyState& best_state(std::size_t key) const {
-    const KeyState* best = nullptr;
+  const ReadReply& best_reply(std::size_t key) const {
+    const auto merit_of = [key](const ReadReply& reply) {
+      return std::tuple(reply.keys[key].version, has_values(reply), rank_of(reply.keys[key]));
+    };
+    const ReadReply* best = nullptr;
     for (const ReadReply& reply : replies_) {
-      if (!reply.keys.empty() && (best == nullptr || rank_of(reply.keys[key]) > rank_of(*best))) {
-        best = &reply.keys[key];
+      if (!reply.keys.empty() && (best == nullptr || merit_of(reply) > merit_of(*best))) {
+        best = &reply;
       }
     }
     KVF_CHECK(best != nullptr);
     return *best;
   }
+
+  const KeyState& best_state(std::size_t key) const { return best_reply(key).keys[key]; }
 
   void decide() {
     const auto is_best = [this](const ReadReply& reply) {
@@ -184,7 +205,7 @@ class QuorumRead final : public ClientRequest {
           return false;
         }
       }
-      return !reply.keys.empty();
+      return has_values(reply);
     };
     const auto best = std::ranges::find_if(replies_, is_best);
     if (!has_tried_adoption_ && needs_adoption()) {
@@ -232,10 +253,9 @@ class QuorumRead final : public ClientRequest {
 
   /// Replicas of a key without a version may differ, and nothing tells which one is newer.
   bool needs_adoption() const {
-    const auto is_voter = [](const ReadReply& reply) { return !reply.keys.empty(); };
-    const ReadReply& first = *std::ranges::find_if(replies_, is_voter);
+    const ReadReply& first = *std::ranges::find_if(replies_, has_values);
     return has_unversioned_key() && std::ranges::any_of(replies_, [&](const ReadReply& reply) {
-             return is_voter(reply) && reply.reply != first.reply;
+             return has_values(reply) && reply.reply != first.reply;
            });
   }
 
@@ -254,13 +274,12 @@ class QuorumRead final : public ClientRequest {
     for (std::size_t key = 0; key < request.keys.size(); ++key) {
       request.at_least.push_back(best_state(key).version);
     }
-    const auto voter =
-        std::ranges::find_if(replies_, [](const ReadReply& reply) { return !reply.keys.empty(); });
+    const auto voter = std::ranges::find_if(replies_, has_values);
     const NodeId owner = range_->owners[static_cast<std::size_t>(voter - replies_.begin())].id;
     node_.messenger.call(
         owner, request,
         [this, self = shared_from_this(), wanted = request.at_least](ReadReply* reply) {
-          if (is_sound_vote(reply) &&
+          if (is_sound_vote(reply) && has_values(*reply) &&
               std::ranges::equal(reply->keys, wanted, std::greater_equal(), &KeyState::version)) {
             answer(Outcome::Done, std::move(reply->reply));
           } else {

@@ -50,6 +50,13 @@ class OutgoingAdoption final : public LockedOperation {
   StepDone done_;
 };
 
+/// A replica that distrusts its values takes no part in a scrub, because its refill corrects them.
+/// A mismatch would give the key a version outside the log, which may replace uncommitted entries.
+bool may_compare(NodeContext& node) {
+  node.clock_watch.check();
+  return node.state.is_whole() && !node.state.doubt().distrusts_values();
+}
+
 }  // namespace
 
 Scrubber::Scrubber(NodeContext& node, LocalReplica& replica, const Recovery& recovery,
@@ -70,8 +77,10 @@ void Scrubber::request() {
 void Scrubber::step() {
   const base::SteadyTime now = node_.environment.now();
   const bool is_due = is_requested_ || now >= due_ || !node_.state.get().has_adopted;
-  const bool is_possible = node_.state.is_whole() && node_.state.get().phase >= Phase::Enforced;
-  if (progress_.is_running || !is_due || !retry_.is_due(now) || !is_possible) {
+  if (progress_.is_running || !is_due || !retry_.is_due(now)) {
+    return;
+  }
+  if (node_.state.get().phase < Phase::Enforced || !may_compare(node_)) {
     return;
   }
   progress_.is_running = true;
@@ -85,7 +94,7 @@ void Scrubber::step() {
 }
 
 bool Scrubber::is_valid() const {
-  return node_.state.is_current(generation_) && node_.state.is_whole() &&
+  return node_.state.is_current(generation_) && may_compare(node_) &&
          node_.layout().hash() == ring_hash_;
 }
 
@@ -238,9 +247,11 @@ void Scrubber::serve(const Inspect& request, Respond<InspectReply> respond) {
     return;
   }
   node_.store.inspect(request.keys, Detail::WithDigest,
-                      [respond = std::move(respond)](Inspection&& found) mutable {
+                      [this, respond = std::move(respond)](Inspection&& found) mutable {
                         InspectReply reply{.keys = std::move(found.keys)};
-                        respond(found.outcome == StoreOutcome::Done ? &reply : nullptr);
+                        const bool is_sound =
+                            found.outcome == StoreOutcome::Done && may_compare(node_);
+                        respond(is_sound ? &reply : nullptr);
                       });
 }
 

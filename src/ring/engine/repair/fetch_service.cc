@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
@@ -24,6 +25,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
         replica_(replica),
         logs_(logs),
         request_(std::move(request)),
+        log_(request_.leader.value_or(LeaderTerm())),
         respond_(std::move(respond)),
         generation_(node.state.generation()) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
@@ -38,9 +40,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   void load_wave(std::size_t count) {
     // The store may just have dropped the keys of the last wave, and kept their versions.
     node_.clock_watch.check();
-    const bool is_for_log = request_.leader && !request_.leader->ballot.is_zero();
-    if (!node_.state.is_current(generation_) || node_.state.is_withdrawn() ||
-        (is_for_log && !is_source_for(*request_.leader))) {
+    const bool is_source = is_for_log() ? is_source_for(log_) : !defers();
+    if (!node_.state.is_current(generation_) || node_.state.is_withdrawn() || !is_source) {
       respond_(nullptr);
       return;
     }
@@ -67,15 +68,25 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
  private:
+  bool is_for_log() const { return !log_.ballot.is_zero(); }
+
   /// Whether this node still has the data that the log's copy expects. That copy also removes the
   /// keys that its source lacks, so a source that has lost its data must not answer. Such a loss
-  /// ends its term, and removes its promises.
+  /// ends its term, and removes its promises. A founder gets values that may be wrong only if it
+  /// knew that when it chose its source.
   bool is_source_for(const LeaderTerm& wanted) const {
     if (wanted.term == 0) {
-      return std::ranges::count(node_.state.get().log.promises, wanted.ballot, &Promise::ballot) !=
-             0;
+      const std::vector<Promise>& promises = node_.state.get().log.promises;
+      return std::ranges::count(promises, wanted.ballot, &Promise::ballot) != 0 &&
+             !node_.state.has_come_to_distrust(wanted.ballot);
     }
     return logs_.leads(wanted);
+  }
+
+  /// Whether the caller must get the keys from the undoubted replicas instead.
+  bool defers() const {
+    return std::ranges::any_of(
+        request_.wanted, [this](const Record& wanted) { return node_.peers.defers(wanted.key); });
   }
 
   void take(std::size_t index, Loaded loaded) {
@@ -84,6 +95,9 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     const bool is_unreadable = loaded.outcome == StoreOutcome::Rejected &&
                                node_.state.figures().is_damaged &&
                                loaded.item.version >= wanted.version;
+    if (is_unreadable && is_for_log()) {
+      node_.state.note_failed_copy();
+    }
     if (loaded.outcome == StoreOutcome::Failed || is_unreadable ||
         replica_.is_suspect(wanted.key)) {
       fetched.outcome = Fetched::Outcome::Unavailable;
@@ -111,6 +125,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   const LocalReplica& replica_;
   const LocalLogs& logs_;
   Fetch request_;
+  LeaderTerm log_;  // Its ballot is zero unless a log copies the keys.
   FetchReply reply_;
   Respond<FetchReply> respond_;
   std::uint64_t generation_;

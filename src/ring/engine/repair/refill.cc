@@ -59,31 +59,6 @@ std::uint64_t latest_unordered_in(const NodeContext& node, const Range& range) {
   return latest;
 }
 
-base::Millis patience_of(const NodeContext& node) {
-  return node.settings.status_interval * kIntervalsBeforeLastResort;
-}
-
-/// Whether the owner can vote with undoubted data, or may only have lost its link for a moment. It
-/// need not be up to date.
-bool may_vote_soon(const NodeContext& node, NodeId owner, const Range& range) {
-  if (const NodeStatus* const status = node.peers.status(owner)) {
-    return status->is_store_ready && !status->is_full && !status->doubt().exists() &&
-           status->state.complete.contains(range.places);
-  }
-  const Peer* const peer = node.peers.find(owner);
-  const bool is_long_silent = peer != nullptr && peer->heard_at != base::SteadyTime{} &&
-                              node.environment.now() - peer->heard_at > patience_of(node);
-  return !is_long_silent && !node.peers.is_stopped(owner);
-}
-
-bool may_others_elect(const NodeContext& node, const Range& range) {
-  const std::size_t racks = node.layout().rack_count(range.local_datacenter());
-  const auto voters =
-      std::ranges::count_if(std::span(range.owners).subspan(1, racks - 1),
-                            [&](const Owner& one) { return may_vote_soon(node, one.id, range); });
-  return 2 * static_cast<std::size_t>(voters) > racks;
-}
-
 }  // namespace
 
 RefillSource Refill::describe(NodeId owner, const Range& range) const {
@@ -132,41 +107,6 @@ RefillPlan Refill::plan() const {
   return plan;
 }
 
-bool Refill::has_undoubted_leader(const Range& range) const {
-  const auto leads = [&](const Owner& owner) {
-    return node_.peers.is_responsive(owner.id) &&
-           logs_.role_of(owner.id, range) == LocalLogs::Role::Leader;
-  };
-  // If this replica leads, another one's status is outdated.
-  const auto leader = std::ranges::find_if(range.owners, leads);
-  return leader != range.owners.end() && !node_.peers.is_doubted(leader->id);
-}
-
-/// Whether the replica stays withdrawn although the others do not suffice at the moment. As a
-/// follower it does no harm. But the others copy from a leader or a founder, and would keep its
-/// wrong values under valid versions. A lost link or a lagging voter must not cause that. The wait
-/// is bounded, because the others may be unable to elect a leader at all.
-bool Refill::leaves_election_to_others(const RefillPlan& plan) {
-  bool is_leaderless = false;
-  bool may_elect = true;
-  for (const Range& range : node_.layout().ranges()) {
-    if (range.is_own && !has_undoubted_leader(range)) {
-      is_leaderless = true;
-      may_elect = may_elect && may_others_elect(node_, range);
-    }
-  }
-  // A damaged store returns an error, and never a wrong value.
-  if (plan.is_dispensable || !is_leaderless || node_.state.doubt().reason == DoubtReason::Damage) {
-    leaderless_since_.reset();
-    return false;
-  }
-  if (!leaderless_since_) {
-    leaderless_since_ = node_.environment.now();
-    node_.wake_after(patience_of(node_));
-  }
-  return may_elect && node_.environment.now() - *leaderless_since_ < patience_of(node_);
-}
-
 /// Whether each partner that is up has answered a status which announced the doubt. Of two replicas
 /// that begin to doubt together, at least one then knows of the other, so they never both refill.
 bool Refill::have_sources_answered() const {
@@ -195,11 +135,10 @@ void Refill::step() {
     finish();
   }
   if (!doubt.awaits_refill()) {
-    leaderless_since_.reset();
     return;
   }
   const RefillPlan found = plan();
-  state.set_withdrawn(leaves_election_to_others(found) || found.is_dispensable);
+  state.set_withdrawn(found.is_dispensable);
   // Damage can keep a store closed. One whose state the node has never read may be another ring's.
   const bool has_own_store =
       state.is_ready() || (doubt.reason == DoubtReason::Damage && state.has_loaded());

@@ -26,9 +26,6 @@ struct Range;
 /// The pause between two refills doubles within these bounds, which count status intervals.
 inline constexpr int kRefillPauseIntervalsMin = 5;
 inline constexpr int kRefillPauseIntervalsMax = 3'600;
-/// A replica whose values may be wrong leaves the others this many status intervals to elect one of
-/// them.
-inline constexpr int kIntervalsBeforeLastResort = 5;
 
 class Refill {
  public:
@@ -46,8 +43,6 @@ class Refill {
  private:
   RefillSource describe(NodeId owner, const Range& range) const;
   RefillPlan plan() const;
-  bool has_undoubted_leader(const Range& range) const;
-  bool leaves_election_to_others(const RefillPlan& plan);
   bool have_sources_answered() const;
   base::SteadyTime due_at() const;
   bool would_refill_by_force(const RefillPlan& plan) const;
@@ -61,8 +56,6 @@ class Refill {
   std::optional<std::uint64_t> asked_generation_;
   base::SteadyTime began_at_{};
   base::Millis pause_{0};
-  /// Set while the ring needs this replica, and some range has no leader without doubt.
-  std::optional<base::SteadyTime> leaderless_since_;
   bool is_forced_ = false;  // The old files may have writes that no other replica has.
 };
 

@@ -149,9 +149,16 @@ void LocalState::raise_doubt(DoubtReason reason) {
   own = {.stage = Doubt::Stage::Withdrawn,
          .reason = own.awaits_refill() ? std::max(own.reason, reason) : reason};
   doubted_at_ = node_.environment.now();
+  doubt_stamp_ = node_.clock.next();
   node_.log(base::LogLevel::Warning, "the node doubts its replica; see `kvferry ring status`",
             {{"reason", kDoubtReasonNames.at(static_cast<std::size_t>(reason))}});
   node_.announce();
+}
+
+void LocalState::note_failed_copy() {
+  if (doubt().awaits_refill() && !std::exchange(has_failed_copy_, true)) {
+    raise_doubt(DoubtReason::Damage);
+  }
 }
 
 void LocalState::set_withdrawn(bool is_withdrawn) {
@@ -164,6 +171,7 @@ void LocalState::set_withdrawn(bool is_withdrawn) {
 
 void LocalState::end_doubt(std::string_view cause) {
   edit().doubts.own = {};
+  has_failed_copy_ = false;
   node_.log(base::LogLevel::Notice, "the node trusts its replica again", {{"reason", cause}});
   node_.announce();
 }
@@ -203,6 +211,9 @@ void LocalState::become_ready() {
   KVF_CHECK(state_.epoch == epoch_);
   stage_ = Stage::Ready;
   saved_ceiling_ = {};
+  if (doubt().exists()) {
+    doubt_stamp_ = node_.clock.next();  // The doubt may be that of an earlier process.
+  }
   follow_layout(node_.layout(), {});
   host_.on_store_ready();
   node_.announce();

@@ -72,6 +72,16 @@ class LocalState final : public StoreListener {
   const Doubt& doubt() const noexcept { return state_.doubts.own; }
   bool is_withdrawn() const noexcept { return doubt().stage == Doubt::Stage::Withdrawn; }
   base::SteadyTime doubted_at() const noexcept { return doubted_at_; }
+  /// Whether a copy of the replica could be wrong, or could never be completed.
+  bool is_unfit_source() const noexcept {
+    return doubt().distrusts_values() || (doubt().awaits_refill() && has_failed_copy_);
+  }
+  /// A log's copy needs a value that is damaged here. The replica gives up any lead.
+  void note_failed_copy();
+  /// Whether the replica distrusts its values, and may not have done so when it saw `stamp`.
+  bool has_come_to_distrust(const Stamp& stamp) const noexcept {
+    return doubt().distrusts_values() && stamp < doubt_stamp_;
+  }
   /// Withdraws the replica at once.
   void raise_doubt(DoubtReason reason);
   /// Moves between the stages Withdrawn and Needed. REQUIRES: doubt().awaits_refill().
@@ -136,6 +146,7 @@ class LocalState final : public StoreListener {
   base::LogThrottle refusal_throttle_;
   base::SteadyTime full_until_{};
   base::SteadyTime doubted_at_{};
+  Stamp doubt_stamp_;  // It is above all stamps that the node saw before its doubt.
   std::string closed_reason_;
   Stage stage_ = Stage::Unknown;
   std::uint64_t generation_ = 0;
@@ -147,7 +158,8 @@ class LocalState final : public StoreListener {
   std::vector<Done> save_waiters_;
   std::vector<Done> flush_waiters_;
   bool has_loaded_ = false;
-  bool is_borrowed_ = false;  // The store has the state of a node with another name.
+  bool has_failed_copy_ = false;  // During the present doubt.
+  bool is_borrowed_ = false;      // The store has the state of a node with another name.
   bool is_dirty_ = false;
   bool is_saving_ = false;
   bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.

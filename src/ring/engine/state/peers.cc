@@ -75,6 +75,44 @@ bool Peers::is_doubted(NodeId id) const {
   return id == node_.self() ? state_.doubt().exists() : known != nullptr && known->doubt().exists();
 }
 
+/// Only a member's own status shows that it is not. Silence and a closed store prove nothing.
+bool Peers::may_be_intact(NodeId id, const PlaceSet& places) const {
+  if (node_.roster.find(id) == nullptr || is_doubted(id)) {
+    return false;
+  }
+  const NodeStatus* const known = status(id);
+  return known == nullptr || !known->is_store_ready || known->state.complete.contains(places) ||
+         known->state.outgoing.contains(places);
+}
+
+bool Peers::defers(std::span<const NodeId> replicas, const PlaceSet& places) const {
+  const auto is_intact = [&](NodeId id) { return may_be_intact(id, places); };
+  return state_.is_unfit_source() &&
+         2 * std::ranges::count_if(replicas, is_intact) > std::ssize(replicas);
+}
+
+bool Peers::defers(std::string_view key) const {
+  if (!state_.doubt().distrusts_values()) [[likely]] {
+    return false;
+  }
+  const Range& range = node_.layout().range_of(key);
+  std::vector<NodeId> replicas;
+  for (const Owner& owner : range.owners) {
+    if (owner.datacenter == range.local_datacenter()) {
+      replicas.push_back(owner.id);
+    }
+  }
+  return range.is_own && defers(replicas, range.places);
+}
+
+bool Peers::has_fit_leader(std::span<const NodeId> replicas, const PlaceSet& places) const {
+  return std::ranges::any_of(replicas, [&](NodeId id) {
+    const NodeStatus* const known = in_step(id);
+    const bool may_lead = known != nullptr && !known->is_stopping && !known->is_full;
+    return may_lead && is_responsive(id) && known->state.complete.contains(places);
+  });
+}
+
 bool Peers::can_reach(const Range& range, const Demand& demand) const {
   std::uint32_t racks = 0;
   std::uint32_t available = 0;

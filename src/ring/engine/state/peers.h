@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -75,6 +77,15 @@ class Peers {
   bool refuses_writes(NodeId id) const;
   /// Whether the node is known to doubt its store.
   bool is_doubted(NodeId id) const;
+  /// Whether this node is an unfit source, and a majority of the replicas may be intact. Those
+  /// then have every acknowledged write, so the ring waits for them, however long they are away.
+  bool defers(std::span<const NodeId> replicas, const PlaceSet& places) const;
+  /// The same, for the replicas of an own key in this node's datacenter. Damage does not count,
+  /// because it leaves the other keys right.
+  bool defers(std::string_view key) const;
+  /// Whether another of the replicas has the places, and is fit and willing to lead. One that
+  /// doubts its store is not.
+  bool has_fit_leader(std::span<const NodeId> replicas, const PlaceSet& places) const;
   /// Whether enough owners are up and have their stores.
   bool can_reach(const Range& range, const Demand& demand) const;
   /// Whether the first contact with some member is still in progress.
@@ -102,6 +113,7 @@ class Peers {
 
  private:
   bool has_store(NodeId id) const;
+  bool may_be_intact(NodeId id, const PlaceSet& places) const;
 
   NodeRuntime& node_;
   const members::Members& members_;

@@ -118,8 +118,16 @@ std::optional<base::Millis> Founder::patience() const {
          ((rank * kTimeoutsPerTurn) + (ballot.is_zero() ? 0 : 1));
 }
 
+/// A log begins with its founder's data, so an unfit source lets another found
+/// it.
+bool Founder::stands_back() const {
+  const bool has_better_founder = node_.state.is_unfit_source() &&
+                                  node_.peers.has_fit_leader(range_.voters, range_.range->places);
+  return node_.state.is_withdrawn() || has_better_founder;
+}
+
 void Founder::step() {
-  if (stage_ != Stage::Idle) {
+  if (stage_ != Stage::Idle || stands_back()) {
     return;
   }
   // An operator's command must not cover the writes of a leader that goes on serving.

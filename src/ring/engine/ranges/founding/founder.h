@@ -66,6 +66,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   using Next = void (Founder::*)(const SurveyResult&);
 
   bool is_valid() const;
+  bool stands_back() const;
   /// Returns how long the need for a log must last before this node acts, or nothing without one.
   std::optional<base::Millis> patience() const;
   std::vector<NodeId> find_holders() const;

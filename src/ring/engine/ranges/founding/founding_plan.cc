@@ -245,9 +245,7 @@ class PiecePlanner {
   std::map<Stamp, const LogConfig*> configs_;
 };
 
-}  // namespace
-
-FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings) {
+FoundingPlan plan_with_all(const SurveyResult& result, const Settings& settings) {
   FoundingPlan plan;
   plan.awaited = result.replies.contains(result.founder) ? awaited_among(result, result.voters)
                                                          : result.founder;
@@ -267,6 +265,57 @@ FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings)
   if (history && !result.is_chosen && result.abandoned.empty()) {
     plan.history = std::move(*history);
   }
+  return plan;
+}
+
+bool is_unfit_source(const SurveyResult& result, NodeId node) {
+  const auto reply = result.replies.find(node);
+  return reply != result.replies.end() && reply->second.is_unfit_source.value_or(false);
+}
+
+SurveyResult without_unfit_sources(const SurveyResult& result) {
+  SurveyResult rest = result;
+  for (const NodeId node : std::views::keys(result.replies)) {
+    if (is_unfit_source(result, node)) {
+      rest.replies.erase(node);
+      rest.absent.insert(node);
+      rest.damaged.insert(node);
+    }
+  }
+  return rest;
+}
+
+/// Returns an absent voter with which the undoubted ones would be a majority, or 0.
+NodeId awaited_for_majority(const SurveyResult& undoubted) {
+  NodeId awaited = 0;
+  std::size_t intact = 0;
+  for (const NodeId voter : undoubted.voters) {
+    const auto reply = undoubted.replies.find(voter);
+    if (reply != undoubted.replies.end()) {
+      intact += reply->second.is_complete ? 1U : 0U;
+    } else if (undoubted.absent.contains(voter) && !undoubted.damaged.contains(voter)) {
+      ++intact;
+      awaited = voter;
+    }
+  }
+  return 2 * intact > undoubted.voters.size() ? awaited : 0;
+}
+
+}  // namespace
+
+FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings) {
+  FoundingPlan plan = plan_with_all(result, settings);
+  const auto is_unfit = [&](NodeId node) { return is_unfit_source(result, node); };
+  if (!is_unfit(result.founder) &&
+      std::ranges::none_of(plan.sources, is_unfit, &FoundingPlan::Source::node)) {
+    return plan;
+  }
+  // The copy would fail, or give every replica wrong values under valid versions.
+  const SurveyResult undoubted = without_unfit_sources(result);
+  if (FoundingPlan better = plan_with_all(undoubted, settings); better.awaited == 0) {
+    return better;
+  }
+  plan.awaited = plan.awaited != 0 ? plan.awaited : awaited_for_majority(undoubted);
   return plan;
 }
 

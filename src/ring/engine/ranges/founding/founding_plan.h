@@ -6,6 +6,9 @@
 // position of all replicas. If one has keys of its own but no position, the founder merges the
 // highest version of each key. That loses nothing, but may revive part of a failed write.
 //
+// Wrong or unreadable values make a replica an unfit source. It is used only if it may be the last
+// one with some write.
+//
 // Threads: pure functions.
 #pragma once
 
@@ -26,7 +29,7 @@ struct SurveyResult {
   std::map<NodeId, SurveyReply> replies{};
   /// The members that may have voted in a log, have not answered, and may return with data.
   std::set<NodeId> absent{};
-  /// The absent members that are running, but whose stores have closed over damaged data.
+  /// The absent members that are running, but whose data is of no use until they have refilled it.
   std::set<NodeId> damaged{};
   /// The nodes that were removed without `force`. They may be alive, with writes that others lack.
   std::set<NodeId> removed{};

@@ -37,6 +37,7 @@ log::History history_in(const RangeTail* tail) {
 /// Removes what a release without protocol 4 cannot read.
 void remove_tail(SurveyReply& reply) {
   reply.is_refilled.reset();
+  reply.is_unfit_source.reset();
   for (StoredReplica& stored : reply.replicas) {
     log::HardState hard_state = parse_hard_state(stored.hard_state);
     hard_state.provenance.reset();
@@ -165,9 +166,7 @@ void RangeLogs::tick() {
     replica->review();
   }
   for (const auto& [shape, founder] : founders_) {
-    if (!node_.state.is_withdrawn()) {
-      founder->step();
-    }
+    founder->step();
   }
   check_catching_up();
 }
@@ -421,7 +420,8 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
                     .is_complete = node_.state.get().complete.contains(request.places),
                     .is_busy = request.ring_hash != layout()->hash,
                     .replicas = replicas_at(request.places),
-                    .is_refilled = is_refilled_};
+                    .is_refilled = is_refilled_,
+                    .is_unfit_source = node_.state.is_unfit_source()};
   for (const StoredReplica& stored : reply.replicas) {
     reply.is_complete = reply.is_complete && !is_remembered(stored);
     const RangeReplica* const replica = find(stored.config.ballot);

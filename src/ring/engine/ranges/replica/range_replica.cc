@@ -107,15 +107,15 @@ void RangeReplica::touch() {
 /// Whether the data may be wrong, and a voter without such doubt can take the range over. This
 /// replica may have to lead until that voter has caught up, but it runs no request meanwhile.
 bool RangeReplica::awaits_undoubted_leader() const {
-  const Doubt& doubt = node_.state.doubt();
-  if (!doubt.awaits_refill() || doubt.reason == DoubtReason::Damage) [[likely]] {
-    return false;  // A damaged store returns an error, and never a wrong value.
+  return node_.state.doubt().distrusts_values() &&
+         node_.peers.has_fit_leader(config_.voters, places_);
+}
+
+log::Trust RangeReplica::trust() const {
+  if (!node_.state.is_unfit_source()) {
+    return log::Trust::Full;
   }
-  return std::ranges::any_of(config_.voters, [this](NodeId voter) {
-    const NodeStatus* const status = node_.peers.in_step(voter);
-    const bool may_lead = status != nullptr && !status->is_stopping && !status->is_full;
-    return may_lead && node_.peers.is_responsive(voter) && status->state.complete.contains(places_);
-  });
+  return node_.peers.defers(config_.voters, places_) ? log::Trust::None : log::Trust::LastResort;
 }
 
 void RangeReplica::on_message(NodeId from, log::Message message) {
@@ -206,6 +206,7 @@ bool RangeReplica::may_miss_unordered_writes() const {
 
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
+  log_.set_trust(trust());
   log_.set_stopping(status_exchange_.is_stopping());
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes());

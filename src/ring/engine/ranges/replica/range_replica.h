@@ -87,6 +87,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// that it refuses further growth, and the others must take what it accepts.
   bool needs_full_stores() const;
   bool awaits_undoubted_leader() const;
+  log::Trust trust() const;
   bool may_miss_unordered_writes() const;
   /// Returns how much longer than usual the store may take for `work`.
   base::Millis extra_time_for(const log::Work& work) const;

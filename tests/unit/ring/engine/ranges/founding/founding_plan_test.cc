@@ -108,5 +108,36 @@ TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
   EXPECT_EQ(plan().heirs, Nodes{1});
 }
 
+TEST_F(LogFounding, TakesNoDistrustedValuesIfTheOthersHaveEveryCommittedEntry) {
+  reply(1, 5, log::Standing::Copying);
+  reply(2, 7);
+  result_.replies[2].is_unfit_source = true;
+  EXPECT_EQ(plan().awaited, 3U);
+
+  reply(3, 6, log::Standing::Copying);
+  EXPECT_EQ(plan().awaited, 0U);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 3U);
+  EXPECT_EQ(plan().heirs, Nodes{1});
+}
+
+TEST_F(LogFounding, NeedsNoAbsentVoterIfTheFounderHasWhatTheDistrustedOneHas) {
+  reply(1, 7);
+  reply(2, 7);
+  result_.replies[2].is_unfit_source = true;
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_TRUE(plan().sources.empty());
+}
+
+TEST_F(LogFounding, TakesDistrustedValuesThatNoOtherReplicaMayHave) {
+  reply(1, 5);
+  reply(2, 7);
+  reply(3, 0, log::Standing::Emptied);
+  result_.replies[2].is_unfit_source = true;
+  EXPECT_EQ(plan().awaited, 0U);
+  ASSERT_EQ(plan().sources.size(), 1U);
+  EXPECT_EQ(plan().sources.front().node, 2U);
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::founding_plan_test
