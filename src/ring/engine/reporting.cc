@@ -323,6 +323,7 @@ Routing routing_of(const Node& node) {
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
                        node.directory.is_on() && node.logs.are_up_to_date(),
       .has_member_list = node.context.members.list().exists(),
+      .is_outvoted = has_outvoted_settings(node.context),
       .clock_correction_ms =
           node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.context.roster.all()) {

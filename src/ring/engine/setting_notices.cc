@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <iterator>
 #include <map>
 #include <string_view>
 #include <utility>
@@ -102,6 +103,12 @@ void add_shared_store_notices(const NodeContext& node, const Profiles& profiles,
 bool has_other_settings(const NodeContext& node, NodeId id) {
   const Peer* const peer = node.peers.find(id);
   return peer != nullptr && peer->status && peer->compatibility == Compatibility::OtherRules;
+}
+
+bool has_outvoted_settings(const NodeContext& node) {
+  const auto differs = [&node](NodeId id) { return has_other_settings(node, id); };
+  const auto differing = std::ranges::count_if(node.roster.others(), differs);
+  return 2 * differing > std::ssize(node.roster.others()) + 1;
 }
 
 std::string settings_obstacle(const NodeContext& node) {

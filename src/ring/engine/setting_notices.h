@@ -15,6 +15,8 @@ struct NodeContext;
 
 /// Whether the peer answers, but takes no part because a setting that must be equal differs.
 bool has_other_settings(const NodeContext& node, NodeId id);
+/// Whether that holds for a majority of the members.
+bool has_outvoted_settings(const NodeContext& node);
 /// Names the first such peer and its setting; empty if there is none.
 std::string settings_obstacle(const NodeContext& node);
 /// Appends a notice for each such peer, and for the differences that the ring tolerates.

@@ -25,6 +25,10 @@ namespace {
 /// A larger buffer for rewritten commands is freed after its use.
 constexpr std::size_t kCommandBytesKept = std::size_t{64} << 10;
 
+constexpr std::string_view kOutvotedText =
+    "kvferry: this node's ring settings differ from those of the majority; see `kvferry ring "
+    "status` on it";
+
 template <typename Request>
 Operation::Kind kind_of(const Request& request, const ring::Quorum::Terms& terms) {
   if (!terms.is_write) {
@@ -98,6 +102,12 @@ bool EnginePath::doubts_nearest(const ring::Quorum::Terms& terms,
   return std::ranges::count(routing_.incomplete, ids_[nearest->node]) != 0;
 }
 
+/// A key with `n_val` needs no majority, so nothing else would stop a node whose file wrongly gives
+/// its bucket that setting from acknowledging writes that the ring never sees.
+bool EnginePath::doubts_bucket(const ring::Way& way) const {
+  return routing_.is_outvoted && way.site.copies_max() != 0;
+}
+
 bool EnginePath::has_log(const ring::BucketType* bucket) const {
   return !routing_.log_datacenter.empty() && is_versioned() && may_log(bucket);
 }
@@ -154,7 +164,7 @@ bool EnginePath::follows_into_batch(const call::Call& call, const ring::Way& way
 bool EnginePath::takes_plain(const call::Call& call, const redis::Request& request,
                              const ring::Way& way, std::span<const ring::Replica> replicas) const {
   if (way.site.copies_max() != 0) {
-    return false;
+    return doubts_bucket(way);
   }
   const bool is_engine_scan = way.terms.is_cursor && routing_.databases.count != 0;
   // A plain request to another node cannot name a database.
@@ -164,7 +174,7 @@ bool EnginePath::takes_plain(const call::Call& call, const redis::Request& reque
 bool EnginePath::takes_plain(const call::Call& call, const memcache::Request& request,
                              const ring::Way& way, std::span<const ring::Replica> replicas) const {
   if (way.path == ring::Path::Unversioned) {
-    return false;
+    return doubts_bucket(way);
   }
   // A pool places a base64 key by its text, and the engine by the key itself.
   return returns_cas(request) || request.base64_key || follows_into_batch(call, way, replicas);
@@ -178,6 +188,10 @@ std::int64_t EnginePath::unix_ms() const {
 void EnginePath::send(call::Call& call, const redis::Request& request, const ring::Way& way,
                       call::Target& ring) {
   const ring::Quorum::Terms& terms = way.terms;
+  if (doubts_bucket(way)) [[unlikely]] {
+    ring::fail_call(call, kOutvotedText, call::not_sent(call::FailureKind::Rejected), true);
+    return;
+  }
   if (terms.is_cursor && routing_.databases.count != 0) [[unlikely]] {
     send_query(call, request, terms.level);
     return;
@@ -303,7 +317,8 @@ void EnginePath::add_to_batch(call::Call& call, Operation::Kind kind, const ring
 void EnginePath::send(call::Call& call, const memcache::Request& request, const ring::Way& way,
                       call::Target& /*ring*/) {
   const Operation::Kind kind = kind_of(request, way.terms);
-  if (const std::string_view refusal = refusal_of(request); !refusal.empty()) {
+  const std::string_view refusal = doubts_bucket(way) ? kOutvotedText : refusal_of(request);
+  if (!refusal.empty()) {
     ring::fail_call(call, refusal, call::not_sent(call::FailureKind::Rejected), false);
     return;
   }

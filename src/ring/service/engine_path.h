@@ -77,6 +77,8 @@ class EnginePath final : private call::ReplySink {
   /// its replica is in doubt.
   bool follows_into_batch(const call::Call& call, const ring::Way& way,
                           std::span<const ring::Replica> replicas) const;
+  /// Whether the request must be refused, because the other members may not know its `n_val`.
+  bool doubts_bucket(const ring::Way& way) const;
   /// Whether the replica that a read at DC_ONE would reach may lack the key.
   bool doubts_nearest(const ring::Quorum::Terms& terms,
                       std::span<const ring::Replica> replicas) const;

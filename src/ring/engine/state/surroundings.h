@@ -41,6 +41,8 @@ struct Routing {
   bool is_store_ready = false;   // The store is open, and belongs to this ring.
   bool is_up_to_date = false;    // It also follows or leads the log of each own range.
   bool has_member_list = false;  // All members therefore speak protocol 3.
+  /// A majority of the members has other ring settings, so this node's bucket types may be wrong.
+  bool is_outvoted = false;
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;
