@@ -66,7 +66,7 @@ def expect_old_behavior(ring, off):
             assert client.value("GET", "outvoted") == b"new"
     for place, node in enumerate(ring.nodes):
         ring.wait_stored({key: values[place] for key, (values, _) in DIFFERING.items()}, [node])
-        assert ring.version_db_keys(node) == ([] if node is off else [b"kvf:state"])
+        assert set(ring.version_db_keys(node)) == (set() if node is off else {b"kvf:state", b"kvf:saves"})
 
 
 def test_a_ring_is_upgraded_under_load_and_adopts_its_data(tmp_path):

@@ -266,6 +266,45 @@ def test_a_server_that_comes_back_without_its_last_writes_is_refilled(tmp_path):
         check_keys(ring, values)
 
 
+def wait_for_save(ring, node):
+    with node.store.client() as store:
+        assert store.value("SELECT", 15) == b"OK"
+        before = store.value("HKEYS", "kvf:saves")
+        ring.wait(lambda: store.value("HKEYS", "kvf:saves") != before, "the node saves its state")
+
+
+def rewrite_after_a_save(ring, node):
+    """Returns the server's new base file."""
+    wait_for_save(ring, node)
+    with node.store.client() as store:
+        assert b"started" in store.value("BGREWRITEAOF")
+        ring.wait(lambda: b"aof_rewrite_in_progress:0" in store.value("INFO", "persistence"), "the rewrite ends")
+    return max((node.store.files / "appendonlydir").glob("*.base.rdb"))
+
+
+def test_a_server_with_an_old_base_file_is_refilled(tmp_path):
+    with ConvergingRing(tmp_path, engine_in_turn(0), store=SyncedRedis) as ring:
+        first, _, last = ring.wait_serving().nodes
+        earlier = rewrite_after_a_save(ring, last).read_bytes()
+        values = ring.fill(first, 5)
+        with ring.strings(first) as client:
+            assert client.set("n", b"100")
+            ring.wait_stored({"n": b"100"})
+            base = rewrite_after_a_save(ring, last)
+            assert client.increment("n") == 101
+        values["n"] = b"101"
+        ring.wait_stored(values)
+        wait_for_save(ring, last)
+        ring.terminate(last)
+        last.store.kill()
+        base.write_bytes(earlier)
+        last.store.start()
+        ring.start(last)
+        ring.wait_serving()
+        check_keys(ring, values)
+        assert "files from different times" in last.server.log()
+
+
 @pytest.mark.parametrize("kind, setting, value, advice", [
     ("durable-redis", "hash_tag", "'[]'", 'the hash_tag "{}"'),
     pytest.param("redis", "hash", "md5", "another hash", marks=SLOW)])

@@ -152,7 +152,7 @@ def check_refusing(ring, node):
 def everything_in(server) -> tuple:
     """Returns the keys of all databases of a Redis server with their values and expiry times, and its libraries.
 
-    It leaves out kvf:state, in which any node that opens the server notes its run id, before it can know the server's ring.
+    It leaves out kvf:state and kvf:saves, which any node writes as it opens the server, before it can know the server's ring.
     """
     keys = {}
     with server.client() as client:
@@ -161,6 +161,7 @@ def everything_in(server) -> tuple:
             for key, kind, value, expiry in client.value("EVAL_RO", CONTENTS_SCRIPT, 0):
                 keys[database, key] = (dict(zip(value[::2], value[1::2])) if kind == b"hash" else value, expiry)
         keys.pop((15, b"kvf:state"))
+        keys.pop((15, b"kvf:saves"))
         return keys, client.value("FUNCTION", "LIST", "WITHCODE")
 
 

@@ -56,6 +56,17 @@ void append_identity_reads(std::string& out) {
   append_command(out, {"GET", kStateKey});
 }
 
+void append_neighbour_reads(std::string& out, const std::vector<std::string>& databases) {
+  const std::initializer_list<std::string_view> words = {"EVAL", kOtherStatesScript, "0"};
+  append_array_header(out, words.size() + databases.size());
+  for (const std::string_view word : words) {
+    append_bulk(out, word);
+  }
+  for (const std::string& database : databases) {
+    append_bulk(out, database);
+  }
+}
+
 /// The key never exists, so the command changes nothing. A full or read-only server refuses it.
 void append_write_probe(std::string& out) {
   append_command(out, {"SET", "kvf:staging", "", "XX"});
@@ -68,7 +79,7 @@ std::string forbidden_flush_error(std::string_view command) {
 
 /// Nodes that share a server have different version databases, and so different names.
 std::string connection_name(const RedisLink& link) {
-  return "kvferry-versions-" + link.version_db_text;
+  return std::string(kConnectionNamePrefix) + link.version_db_text;
 }
 
 void add_unsettled_keys(std::string_view reply, std::vector<std::string>& keys) {
@@ -138,7 +149,9 @@ void RedisIdentity::on_greeted(Replies replies) {
   const std::size_t skipped = 1 + earlier->size();
   append_command(commands, {"EVAL", kPermissionScript, "0", kPieceCommands});
   append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
+  append_neighbour_reads(commands, tenancy_.neighbours());
   append_identity_reads(commands);
+  append_command(commands, {"HGETALL", kSavesKey});
   append_command(commands, {"GET", kUnsettledKey});
   append_command(commands, {"HGETALL", kHardStatesKey});
   append_command(commands, {"HGETALL", kPendingKey});
@@ -148,8 +161,8 @@ void RedisIdentity::on_greeted(Replies replies) {
   append_write_probe(commands);
   asked_at_ = std::chrono::steady_clock::now();
   link_.session.send(commands);
-  link_.session.expect(skipped + 10, {}, [this, skipped](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(skipped + 9)})) {
+  link_.session.expect(skipped + 12, {}, [this, skipped](Replies identity) {
+    if (!identity.is_lost && link_.accept({.all = identity.all.first(skipped + 11)})) {
       on_identified({.all = identity.all.subspan(skipped)});
     }
   });
@@ -175,11 +188,24 @@ void RedisIdentity::ask_for_fsync(std::string_view info) {
   });
 }
 
-void RedisIdentity::on_identified(Replies replies) {
+bool RedisIdentity::accept_access(Replies& replies) {
   link_.copies_pieces = resp::bulk_of(replies.next()) == "";
   if (const std::string_view denied = resp::bulk_of(replies.next()).value_or(""); !denied.empty()) {
     link_.session.close("the pool's user cannot run " + std::string(denied) +
                         "; allow these commands and the keys kvf:* with ACL SETUSER");
+    return false;
+  }
+  std::vector<std::string_view> states;
+  resp::split_words(replies.next(), states);
+  const base::Result<void> alone = tenancy_.check_neighbours(states, link_.data_db);
+  if (!alone) {
+    link_.session.close(alone.error().text());
+  }
+  return static_cast<bool>(alone);
+}
+
+void RedisIdentity::on_identified(Replies replies) {
+  if (!accept_access(replies)) {
     return;
   }
   const std::string_view info = replies.next();
@@ -192,6 +218,7 @@ void RedisIdentity::on_identified(Replies replies) {
                         " has an unknown format; upgrade kvferry, or empty that database");
     return;
   }
+  const std::size_t saves = read_saves(replies.next());
   add_unsettled_keys(replies.next(), link_.spoiled_keys);
   if (!read_log_keys(replies)) {
     return;
@@ -215,9 +242,10 @@ void RedisIdentity::on_identified(Replies replies) {
       saved.is_intact && !is_flushed && !link_.has_seen_loss && link_.spoiled_keys.empty();
   found.is_intact = shows_no_loss && saved.run_id == found.run_id;
 
-  const bool has_records = shows_records(info, link_, !value.empty());
+  const bool has_records =
+      shows_records(info, link_, (value.empty() ? 0U : 1U) + (saves == 0 ? 0U : 1U));
   // After a flush the records are dropped too, because they would pass for tombstones.
-  const bool drops_records = (has_records || !link_.slots.empty()) && is_flushed;
+  const bool drops_records = (has_records || !link_.slots.empty() || saves > 1) && is_flushed;
   if (drops_records) {
     opening_.hard_states.clear();
     link_.slots.clear();
@@ -241,6 +269,21 @@ void RedisIdentity::on_identified(Replies replies) {
   } else {
     finish_opening(found, std::string(value), found.is_intact);
   }
+}
+
+/// Returns the number of fields in kSavesKey. After a gap in the server's files, later updates have
+/// been applied to old values, so no record can be trusted.
+std::size_t RedisIdentity::read_saves(std::string_view reply) {
+  std::vector<std::string_view> words;
+  resp::split_words(reply, words);
+  const std::size_t saves = words.size() / 2;
+  if (saves > 1 && !std::exchange(must_drop_records_, true)) {
+    link_.context.log.write(base::LogLevel::Warning, kStoreLogModule,
+                            "the store has loaded files from different times, so the node "
+                            "recovers its keys from the other replicas",
+                            {{"server", link_.session.endpoint().address.to_string()}});
+  }
+  return saves;
 }
 
 bool RedisIdentity::read_log_keys(Replies& replies) {
@@ -321,7 +364,9 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
   link_.is_full = is_out_of_memory(probe);
   link_.write_ban = is_write_ban(probe) ? probe : "";
   keys_ = client_keys_in(info, link_);
-  link_.note_keys(keys_in(info, link_.data_db_text));
+  for (const std::uint32_t database : link_.databases) {
+    link_.note_keys(keys_in(info, std::to_string(link_.server_database(database))), database);
+  }
   link_.note_expiring_keys(info);
   link_.evicts_persistent_keys =
       evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
@@ -349,7 +394,7 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
 }
 
 bool RedisIdentity::may_hide_flush(std::string_view info) const {
-  return shows_records(info, link_, true) &&
+  return shows_records(info, link_, 2) &&
          !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
          client_keys_in(info, link_) <= keys_ / 2;
 }

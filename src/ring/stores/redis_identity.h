@@ -18,6 +18,7 @@
 // Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -59,7 +60,10 @@ class RedisIdentity {
   void on_greeted(Replies replies);
   /// Updates syncs_writes_ before the replies to later commands arrive.
   void ask_for_fsync(std::string_view info);
+  /// Closes the store and returns false if the user lacks a right, or another node has the data.
+  bool accept_access(Replies& replies);
   void on_identified(Replies replies);
+  std::size_t read_saves(std::string_view reply);
   /// Reads the hard states and the pending keys. Returns false if it closes the store.
   bool read_log_keys(Replies& replies);
   void read_databases(Replies& replies);

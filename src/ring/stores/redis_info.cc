@@ -73,9 +73,9 @@ std::uint64_t client_keys_in(std::string_view info, const RedisLink& link) {
   return keys;
 }
 
-bool shows_records(std::string_view info, const RedisLink& link, bool has_state) {
-  const unsigned own_keys = (has_state ? 1U : 0U) + (link.slots.empty() ? 0U : 1U) +
-                            (link.databases.size() > 1 ? 1U : 0U);
+bool shows_records(std::string_view info, const RedisLink& link, unsigned state_keys) {
+  const unsigned own_keys =
+      state_keys + (link.slots.empty() ? 0U : 1U) + (link.databases.size() > 1 ? 1U : 0U);
   return keys_in(info, link.version_db_text) > own_keys;
 }
 

@@ -29,7 +29,8 @@ std::string format_in(std::string_view info);
 std::uint64_t keys_in(std::string_view info, const std::string& database);
 /// Counts the keys of all databases that the ring's clients use.
 std::uint64_t client_keys_in(std::string_view info, const RedisLink& link);
-/// Whether the version database may hold records.
-bool shows_records(std::string_view info, const RedisLink& link, bool has_state);
+/// Whether the version database may hold records. `state_keys` counts those of `kvf:state` and
+/// `kvf:saves` that exist.
+bool shows_records(std::string_view info, const RedisLink& link, unsigned state_keys);
 
 }  // namespace kvferry::convergence

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -96,8 +97,11 @@ struct RedisLink {
   /// Sends one script that runs `commands` from the version database, in a full server too. Its
   /// reply is like that of EXEC.
   void send_forced(std::string_view commands);
-  /// Notes that the data database may have held `count` keys.
-  void note_keys(std::uint64_t count) noexcept { keys_seen = std::max(keys_seen, count); }
+  /// Notes that a database of the clients may have held `count` keys.
+  void note_keys(std::uint64_t count, std::uint32_t database = 0) {
+    std::uint64_t& seen = keys_seen[database];
+    seen = std::max(seen, count);
+  }
 
   const StoreContext& context;
   RedisSession session;
@@ -126,8 +130,9 @@ struct RedisLink {
   bool allows_mset = true;
   bool allows_hello = true;
   bool allows_hmget = true;
-  /// The most keys since a range's leader last made sure that the server has not been flushed.
-  std::uint64_t keys_seen = 0;
+  /// The most keys of each database since a range's leader last made sure that the server has not
+  /// been flushed.
+  std::map<std::uint32_t, std::uint64_t> keys_seen;
   std::set<std::uint64_t> slots;  // The slots that have a hard state.
   std::vector<RecordCorrection> corrections;
   RecentVersions recent;

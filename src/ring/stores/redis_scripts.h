@@ -63,6 +63,11 @@ redis.call('DEL', 'kvf:unsettled')
 return redis.call('SET', 'kvf:unsettled', ARGV[2]))";
 inline constexpr std::string_view kUnsettledKey = "kvf:unsettled";
 
+/// A hash whose only field is the number of the last save. Each save deletes its predecessor's
+/// field by name, so a second one remains if the server loads a base file and an append-only file
+/// that do not adjoin. The state key cannot show that, because the later file sets it anew.
+inline constexpr std::string_view kSavesKey = "kvf:saves";
+
 /// Writes the state key. The arguments are the mode, both databases, the new value, and any further
 /// databases to wipe. Mode "save" returns 0 if the key has vanished. Mode "drop" removes the
 /// records without FLUSHDB, which would look like a flush to any other node that uses this server.
@@ -81,10 +86,15 @@ if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
   return 0
 end
 if ARGV[1] == 'drop' then
-  redis.call('UNLINK', 'kvf:marks')
+  redis.call('UNLINK', 'kvf:marks', 'kvf:saves')
   for segment = 0, 65535 do
     redis.call('UNLINK', 'kvf:' .. segment)
   end
+end
+local saves = redis.call('HGETALL', 'kvf:saves')
+redis.call('HSET', 'kvf:saves', (tonumber(saves[1]) or 0) + 1, '')
+if saves[1] then
+  redis.call('HDEL', 'kvf:saves', saves[1])
 end
 redis.call('SET', 'kvf:state', ARGV[4])
 return 1)";
@@ -95,6 +105,14 @@ inline constexpr std::string_view kDatabasesKey = "kvf:databases";
 inline constexpr std::string_view kClaimScript = R"(redis.call('SELECT', ARGV[1])
 redis.call('DEL', 'kvf:staging')
 return redis.call('HSET', 'kvf:databases', ARGV[2], ARGV[3]))";
+
+/// Returns the state key of each database in ARGV, or an empty string where there is none.
+inline constexpr std::string_view kOtherStatesScript = R"(local states = {}
+for i, database in ipairs(ARGV) do
+  local state = not redis.pcall('SELECT', database).err and redis.pcall('GET', 'kvf:state')
+  states[i] = type(state) == 'string' and state or ''
+end
+return states)";
 
 /// Returns how many of ARGV[2] databases from number ARGV[1] on exist. CONFIG may be forbidden.
 inline constexpr std::string_view kDatabaseCountScript = R"(for count = tonumber(ARGV[2]), 2, -1 do

@@ -1,6 +1,7 @@
 #include "ring/stores/redis_tenancy.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <utility>
 
@@ -44,7 +45,12 @@ base::Result<std::vector<std::string>> RedisTenancy::claim(std::string_view own_
     const std::string_view line = clients.substr(0, clients.find('\n'));
     clients.remove_prefix(std::min(clients.size(), line.size() + 1));
     const std::string_view id = field_of(line, "id=", ' ');
-    if (field_of(line, "name=", ' ') != name_ || id == own_id) {
+    const std::string_view name = field_of(line, "name=", ' ');
+    if (name != name_ && name.starts_with(kConnectionNamePrefix)) {
+      neighbours_[std::string(name.substr(kConnectionNamePrefix.size()))] =
+          field_of(line, "addr=", ' ');
+    }
+    if (name != name_ || id == own_id) {
       continue;
     }
     named.emplace_back(id);
@@ -75,6 +81,28 @@ base::Result<std::vector<std::string>> RedisTenancy::claim(std::string_view own_
   own_ids_ = std::move(own);
   own_ids_.emplace_back(own_id);
   return named;
+}
+
+std::vector<std::string> RedisTenancy::neighbours() const {
+  std::vector<std::string> databases;
+  databases.reserve(neighbours_.size());
+  for (const auto& [database, address] : neighbours_) {
+    databases.push_back(database);
+  }
+  return databases;
+}
+
+/// Two nodes with separate versions of the same keys would each apply every update.
+base::Result<void> RedisTenancy::check_neighbours(std::span<const std::string_view> states,
+                                                  std::uint32_t data_db) const {
+  auto neighbour = neighbours_.begin();
+  for (std::size_t i = 0; i < std::min(states.size(), neighbours_.size()); ++i, ++neighbour) {
+    const std::optional<RedisState> server = unwrap_state<RedisState>(states[i]);
+    if (server && server->data_db == data_db && is_of_another_node(states[i])) {
+      return server_in_use(neighbour->second, ", and restart this node");
+    }
+  }
+  return {};
 }
 
 }  // namespace kvferry::convergence

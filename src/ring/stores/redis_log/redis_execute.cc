@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_ids.h"
+#include "ring/stores/redis_info.h"
 #include "ring/stores/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
@@ -211,17 +212,12 @@ void RedisExecute::on_results(ReplyList replies) {
     finish(StoreOutcome::Failed);
     return;
   }
-  const std::optional<std::int64_t> key_count = resp::integer_of(replies[1]);
-  may_be_flushed_ = key_count && 2 * static_cast<std::uint64_t>(*key_count) < link_.keys_seen;
-  const auto is_counted = [](const Key& key) { return !has_database(key.name); };
-  key_count_ = std::max<std::uint64_t>(static_cast<std::uint64_t>(key_count.value_or(0)),
-                                       std::ranges::any_of(keys_, is_counted) ? 1 : 0);
-  link_.note_keys(key_count_);
+  count_keys(replies[1], asks_for_keyspace_ ? replies[2] : std::string_view());
   unix_ms_ = link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond);
   executed_.steps.resize(work_.steps.size());
-  Replies rest{.all = replies.subspan(2)};
+  Replies rest{.all = replies.subspan(asks_for_keyspace_ ? 3 : 2)};
   if (skips_counter_probes_) {
-    link_.note_expiring_keys(rest.next());
+    link_.note_expiring_keys(replies[2]);
   }
   for (const Request& request : requests_) {
     request_ = &request;
@@ -411,6 +407,33 @@ void RedisExecute::on_settled(ReplyList replies) {
   }
 }
 
+// Suspects a flush if a database that the work uses has lost more than half of its keys. A user who
+// may not count them gets an error, which proves nothing.
+void RedisExecute::count_keys(std::string_view size_reply, std::string_view keyspace) {
+  may_be_flushed_ = false;
+  key_counts_.clear();
+  const auto note = [this](std::uint32_t database, std::uint64_t count) {
+    may_be_flushed_ = may_be_flushed_ || 2 * count < link_.keys_seen[database];
+    const auto is_here = [database](const Key& key) { return database_of(key.name) == database; };
+    key_counts_.push_back(
+        {database, std::max<std::uint64_t>(count, std::ranges::any_of(keys_, is_here) ? 1 : 0)});
+    link_.note_keys(key_counts_.back().count, database);
+  };
+  if (const std::optional<std::int64_t> size = resp::integer_of(size_reply)) {
+    note(0, static_cast<std::uint64_t>(*size));
+  }
+  if (!keyspace.starts_with('$')) {
+    return;
+  }
+  for (const Request& request : requests_) {
+    if (request.database != 0 &&
+        std::ranges::count(key_counts_, request.database, &KeyCount::database) == 0) {
+      note(request.database,
+           keys_in(keyspace, std::to_string(link_.server_database(request.database))));
+    }
+  }
+}
+
 // Asks the server for its flush counters if the work suggests a flush. Otherwise a leader would
 // serve from a flushed server until the next check of its identity.
 void RedisExecute::check_for_flush() {
@@ -426,7 +449,9 @@ void RedisExecute::on_statistics(ReplyList replies) {
   // A wipe that waits for this work has already been counted.
   if (link_.accept({.all = replies}) && wipes_ == link_.wipes) {
     identity_.check_flushes(replies.front());
-    link_.keys_seen = key_count_;
+    for (const auto& [database, count] : key_counts_) {
+      link_.keys_seen[database] = count;
+    }
     if (!link_.session.is_open()) {
       spoil_keys();
     }

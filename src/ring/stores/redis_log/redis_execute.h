@@ -73,6 +73,11 @@ class RedisExecute : public RedisWork {
     WrappedScriptPtr script{};
   };
 
+  struct KeyCount {
+    std::uint32_t database = 0;
+    std::uint64_t count = 0;  // It is at least 1 if this work may have added a key.
+  };
+
   RedisWords words_of(const Request& request) const noexcept {
     return std::span(words_).subspan(request.words_begin, request.word_count);
   }
@@ -125,6 +130,7 @@ class RedisExecute : public RedisWork {
   /// Notes the records that differ from the versions which the keys have in the end.
   void owe_records();
   void on_settled(ReplyList replies);
+  void count_keys(std::string_view size_reply, std::string_view keyspace);
   void check_for_flush();
   void on_statistics(ReplyList replies);
   void finish(StoreOutcome outcome);
@@ -161,7 +167,8 @@ class RedisExecute : public RedisWork {
   bool skips_counter_probes_ = false;
   std::string_view last_write_reply_;
   bool may_be_flushed_ = false;
-  std::uint64_t key_count_ = 0;  // Of the database; at least 1 if this work may have added a key.
+  bool asks_for_keyspace_ = false;  // INFO keyspace follows DBSIZE.
+  std::vector<KeyCount> key_counts_;
   std::uint64_t wipes_ = 0;
   const Request* request_ = nullptr;  // The one whose effects are being derived.
   std::int64_t unix_ms_ = 0;          // An estimate of the server's clock.

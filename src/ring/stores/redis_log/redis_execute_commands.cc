@@ -268,7 +268,9 @@ void RedisExecute::compose(Mode mode) {
   commands_.add() += "*1\r\n$6\r\nDBSIZE\r\n";
   skips_counter_probes_ =
       mode == Mode::Transaction && !link_.has_expiring_keys && may_skip_counter_probes();
-  if (skips_counter_probes_) {
+  const auto names_database = [](const Request& request) { return request.database != 0; };
+  asks_for_keyspace_ = skips_counter_probes_ || std::ranges::any_of(requests_, names_database);
+  if (asks_for_keyspace_) {
     append_command(commands_.add(), {"INFO", "keyspace"});
   }
   const std::uint64_t texts_before = recorder_.texts_sent;

@@ -156,7 +156,7 @@ TEST_P(RedisStore, NoStepOfAnEarlierWriteFollowsAWipe) {
   EXPECT_EQ(node.await(bad).outcome, kRejected);
   EXPECT_EQ(node.await(retried), kRejected);
   EXPECT_EQ(node.await(staged), kDone);
-  EXPECT_EQ(node.servers[0]->ask("DBSIZE\r\nSELECT 15\r\nDBSIZE\r\n"), ":0\r\n+OK\r\n:1\r\n");
+  EXPECT_EQ(node.servers[0]->ask("DBSIZE\r\nSELECT 15\r\nDBSIZE\r\n"), ":0\r\n+OK\r\n:2\r\n");
 }
 
 TEST_P(RedisStore, AFullServerStillOpensReadsDeletesAndSaves) {

@@ -45,6 +45,21 @@ TEST(RedisTenancy, LeavesTheServerToAnotherNodeEvenWhileThatIsPausedOrRestarts) 
   EXPECT_TRUE(tenancy.claim("4", "", "")) << "an emptied server belongs to no node";
 }
 
+TEST(RedisTenancy, RefusesTheDataOfANodeWithAnotherVersionDatabase) {
+  RedisTenancy tenancy("kvferry-versions-14", kOwn);
+  ASSERT_TRUE(tenancy.claim("2", client(1, 0, "kvferry-versions-15"), ""));
+  ASSERT_TRUE(tenancy.claim("3", "", ""));
+  EXPECT_THAT(tenancy.neighbours(), ElementsAre("15")) << "the other node may be restarting";
+  const auto admits = [&](const std::string& state, std::uint32_t data_db) {
+    const std::string_view view = state;
+    return static_cast<bool>(tenancy.check_neighbours({&view, 1}, data_db));
+  };
+  EXPECT_FALSE(admits(state_of(kOther), 0));
+  EXPECT_TRUE(admits(state_of(kOther), 1));
+  EXPECT_TRUE(admits(state_of(kOwn), 0)) << "the node has changed its version database";
+  EXPECT_TRUE(admits("", 0));
+}
+
 TEST(RedisTenancy, LetsARenamedNodeOpenItsServerAgainAndAgain) {
   RedisTenancy tenancy("ring", kOwn);
   EXPECT_THAT(tenancy.claim("1", "", state_of(kOther)).value(), IsEmpty());

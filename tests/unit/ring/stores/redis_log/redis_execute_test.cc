@@ -306,6 +306,19 @@ TEST_P(RedisLog, ALeaderServesNothingFromAFlushedServer) {
   }
 }
 
+TEST_P(RedisLog, ALeaderServesNothingFromAFlushedNumberedDatabase) {
+  for (const bool only_reads : {false, true}) {
+    LogNode node;
+    node.lead({"SET other 1", "SELECT 3", "SET k 5"});
+    node.servers[0]->ask("SELECT 3\r\nFLUSHDB\r\n");
+    node.only_reads = only_reads;
+    node.lead({"SELECT 3", only_reads ? "GET k" : "INCR k"});
+    EXPECT_EQ(node.executed.outcome, StoreOutcome::Failed);
+    node.await_reopening();
+    EXPECT_FALSE(node.opening.is_intact);
+  }
+}
+
 TEST_P(RedisLog, APoolDividesCommandsWithKeysOnSeveralServers) {
   LogNode pool(rig::kRedisPool);
   LogNode single;
