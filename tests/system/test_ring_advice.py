@@ -96,6 +96,22 @@ def test_status_names_a_setting_that_differs(tmp_path):
         ring.check_mended()
 
 
+def test_n_val_in_one_file_acknowledges_no_write(tmp_path):
+    with AdvisedRing(tmp_path, "embedded-redis") as ring:
+        third = ring.nodes[2]
+        ring.restart(third, bucket_types="[{name: order, n_val: 1}]")
+
+        def refuses():
+            with ring.client(third) as client:
+                reply = client.value("SET", "order/1", "paid")
+            assert isinstance(reply, ReplyError), reply
+            return "differ from those of the majority" in str(reply)
+
+        ring.wait(refuses, "the node with the wrong file says why it refuses the write")
+        ring.restart(third)
+        ring.check_mended()
+
+
 def test_status_warns_of_dc_one_on_one_host(tmp_path):
     with AdvisedRing(tmp_path, "embedded-redis") as ring:
         first, _, third = ring.nodes
@@ -123,11 +139,12 @@ def test_a_host_with_a_mistyped_rack_does_not_join_under_that_name(tmp_path):
         ring.check_serving(*ring.nodes)
 
 
-def test_a_node_leaves_the_redis_server_of_another_member_alone(tmp_path):
+@pytest.mark.parametrize("keys", [{}, {"version_db": 14}], ids=["same_versions", "own_versions"])
+def test_a_node_leaves_the_redis_server_of_another_member_alone(tmp_path, keys):
     with AdvisedRing(tmp_path, "redis") as ring:
         first, second, third = ring.nodes
         own_store, third.store = third.store, second.store
-        ring.restart(third)
+        ring.restart(third, **keys)
         ring.wait_advice(third, "another node", "uses this server; give each node its own")
         ring.wait_advice(first, "dc/c/0 cannot use its store")
         ring.check_serving(first, second)
@@ -137,6 +154,18 @@ def test_a_node_leaves_the_redis_server_of_another_member_alone(tmp_path):
         assert ring.report(second)["counters"]["store_resets"] == 0
         third.store = own_store
         ring.restart(third)
+        ring.check_mended()
+
+
+def test_a_stopped_store_is_named_instead_of_force(tmp_path):
+    with AdvisedRing(tmp_path, "redis") as ring:
+        first, second, third = ring.nodes
+        second.store.kill()
+        ring.wait_state(second, "store_down", seen_by=[first])
+        ring.terminate(third)
+        assert "force" not in ring.wait_advice(first, "mend the store of " + name_of(second))
+        second.store.start()
+        ring.start(third)
         ring.check_mended()
 
 

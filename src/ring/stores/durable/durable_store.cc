@@ -28,7 +28,8 @@ constexpr base::Millis kDamagedReopenDelay{60'000};
 /// The store closes after this many ticks in which no job has finished, which bounds its queue.
 constexpr unsigned kStalledTicksMax = 10;
 constexpr std::string_view kDurableWriteRefusal =
-    "the durable store's disk is full or has failed; see the node's log";
+    "the durable store's disk is full or has failed; see the node's log, and restart the node if "
+    "its files were removed";
 
 template <typename T>
 std::vector<T> owned(std::span<const T> elements) {

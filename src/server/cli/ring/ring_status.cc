@@ -289,7 +289,8 @@ std::string status_text(const convergence::Report& report) {
   text += running_jobs_text(report);
   text += down_members_text(report);
   text += store_problems_text(report);
-  if (report.unrepairable_keys != 0) {
+  // A store that refuses writes has its own advice above.
+  if (report.unrepairable_keys != 0 && report.store.write_refusal.empty()) {
     text += fmt::format(
         "unrepairable keys: {}; see the node's log, then free memory or run equal "
         "server versions\n",

@@ -58,6 +58,17 @@ std::string pending_handover(const NodeContext& node, const LogDirectory& direct
   return {};
 }
 
+/// Names the first other member that runs, but whose store is closed or refuses writes.
+std::string advise_on_failing_store(const NodeContext& node) {
+  for (const NodeId id : node.roster.others()) {
+    const NodeStatus* const status = node.peers.status(id);
+    if (status != nullptr && (status->condition == Condition::StoreDown || status->is_full)) {
+      return "mend the store of " + node.name(id) + ", where `kvferry ring status` names the fault";
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirectory& directory,
@@ -94,9 +105,12 @@ std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                     "take writes"
                   : "";
   }
+  const std::string store_advice = advise_on_failing_store(node);
   if (const std::string cause = logs.obstacle(); !cause.empty()) {
-    return cause +
-           "; bring it back, or accept the loss of what only it has with `kvferry ring force`";
+    // Mending a store loses nothing, and a force would wait for that store too.
+    return cause + "; bring it back, or " +
+           (store_advice.empty() ? "accept the loss of what only it has with `kvferry ring force`"
+                                 : store_advice);
   }
   if (directory.ordering().stage == Ordering::Stage::Moving) {
     return {};  // The report names the failover instead.
@@ -108,8 +122,8 @@ std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
     }
     for (const RangeReplicaReport& replica : range.replicas) {
       if (replica.role == RangeReplicaReport::Role::Copying) {
-        return replica.name + " is catching up with the leader of the range " + range.name +
-               "; wait for it";
+        return replica.name + " is catching up with the leader of the range " + range.name + "; " +
+               (store_advice.empty() ? "wait for it" : store_advice);
       }
     }
   }
