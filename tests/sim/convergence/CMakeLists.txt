@@ -34,6 +34,7 @@ add_executable(convergence_sim_test
   compound_test.cc
   convergence_sim_test.cc
   deferring_test.cc
+  doubt_stages_test.cc
   doubt_test.cc
   failover_test.cc
   files_test.cc
@@ -42,6 +43,7 @@ add_executable(convergence_sim_test
   members_test.cc
   hard_requests_test.cc
   leadership_test.cc
+  purge_limits_test.cc
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc

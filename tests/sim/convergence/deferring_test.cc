@@ -55,7 +55,7 @@ void hold_both_followers_in_a_copy(DoubtStage& stage) {
   stage.await("both copies", [&] { return stage.node(1).fetched_at && stage.node(2).fetched_at; });
 }
 
-void expect_refill_without_the_write(DoubtStage& stage) {
+void expect_refill_with_value(DoubtStage& stage) {
   stage.hook = {};
   stage.only_candidate.reset();
   stage.await("the refill", [&] { return stage.refills(0) == 1; });
@@ -73,7 +73,7 @@ TEST_P(Deferring, TwoCopyingReplicasGoOnWithoutTheirWrongLeader) {
   DoubtStage stage(GetParam());
   hold_both_followers_in_a_copy(stage);
   stage.flicker({0});
-  expect_refill_without_the_write(stage);
+  expect_refill_with_value(stage);
 }
 
 TEST_P(Deferring, TwoCopyingReplicasGoOnWithoutALeaderThatCannotReadTheirKey) {
@@ -82,15 +82,73 @@ TEST_P(Deferring, TwoCopyingReplicasGoOnWithoutALeaderThatCannotReadTheirKey) {
   DoubtStage stage(GetParam(), layout);
   hold_both_followers_in_a_copy(stage);
   stage.node(0).server.unreadable_key = DoubtStage::key('a');
-  expect_refill_without_the_write(stage);
+  expect_refill_with_value(stage);
+}
+
+TEST_P(Deferring, TheirMergeKeepsAnUnacknowledgedValueThatOneOfThemHasCopied) {
+  Layout layout = real_layout();
+  layout.settings.repair_timeout = Seconds(1);
+  DoubtStage stage(GetParam(), layout);
+  hold_both_followers_in_a_copy(stage);
+  const Entry unacknowledged = stage.stored(0);
+  const std::size_t slow = stage.node(1).address.machine;
+  stage.hook = [slow](Transmission& message) {
+    message.is_dropped |= is_fetch(message) && message.from == slow;
+  };
+  stage.drops = [](const Sent& sent) { return sent.is<log::PositionReply>(); };
+  stage.await("the copy of one key", [&] { return stage.stored(2) == unacknowledged; });
+  stage.flicker({0});
+  stage.drops = {};
+  stage.value = unacknowledged;
+  expect_refill_with_value(stage);
+}
+
+TEST_P(Deferring, ALeaderReadsItsClockBeforeItAnswersAFetch) {
+  constexpr Millis kTransit{10};
+  Layout layout = real_layout();
+  layout.settings.repair_timeout = Seconds(1);
+  DoubtStage stage(GetParam(), layout);
+  hold_both_followers_in_a_copy(stage);
+  bool is_fetched = false;
+  stage.hook = [&](Transmission& message) {
+    if (is_fetch(message) && std::exchange(is_fetched, true)) {
+      message.is_dropped = true;
+    } else if (is_fetch(message)) {
+      message.delay = kTransit;
+      stage.run.world().after(kTransit + base::Micros(1),
+                              [&] { step_clock(stage.run, stage.node(0), kHourMs); });
+    }
+  };
+  stage.await("the doubt", [&] { return stage.reports(0, "a step of its clock"); });
+  expect_refill_with_value(stage);
+}
+
+TEST_P(Deferring, AsALastResortItRunsNoRequestBesideAnUndoubtedVoter) {
+  DoubtStage stage(GetParam());
+  stage.drops = [](const Sent& sent) { return sent.to == 2 && sent.is<log::Append>(); };
+  stage.ask(0, Kind::Append);
+  stage.flicker({0, 1});
+  stage.await("a doubting leader", [&] { return stage.cluster.leader() != nullptr; });
+  const Clients::Request& read = stage.send(2, Kind::Get);
+  stage.run_for(Seconds(2));
+  EXPECT_FALSE(read.has_succeeded());
+  stage.drops = {};
+  stage.await_trust();
+  EXPECT_EQ(stage.finish(), "");
 }
 
 TEST_P(Deferring, ALaggingReplicaWaitsForTheIntactOneThatHasTheWrite) {
   DoubtStage stage(GetParam());
   const Entry latest = write_past_third(stage, 0, Kind::Append);
   stage.flicker({0});
+  const std::size_t doubting = stage.node(0).address.machine;
+  stage.hook = [doubting](const Transmission& message) {
+    EXPECT_FALSE(message.type == MessageType::Survey && !message.is_reply &&
+                 message.from == doubting);
+  };
   stage.cluster.start(stage.node(2));
   stage.run_for(Seconds(20));
+  stage.hook = {};
   const Clients::Request& read = stage.send(0, Kind::Get);
   stage.await("the answer", [&] { return read.outcome.has_value(); });
   EXPECT_FALSE(read.has_succeeded());
@@ -165,6 +223,16 @@ TEST_P(Deferring, ItConfirmsNoEntryThatHasMissedADroppedKey) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Deferring, AReadOfTheNearestReplicaAsksItLast) {
+  DoubtStage stage(GetParam());
+  const std::string expected = stage.ask(0, Kind::Get).reply;
+  stage.cluster.kill(stage.node(2));
+  stage.flicker({0});
+  stage.run_for(Seconds(3));
+  EXPECT_EQ(stage.ask(0, Kind::Get, "a", ring::Consistency::DcOne).reply, expected);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Deferring, NoScrubComparesItsValues) {
   DoubtStage stage(GetParam());
   stage.cluster.kill(stage.node(2));
@@ -209,7 +277,8 @@ TEST_P(Deferring, ItRunsNoUpdateInARingWithoutLogs) {
   stage.run_for(Seconds(10));
   const Clients::Request& write = stage.send(0, Kind::Append);
   stage.await("the answer", [&] { return write.outcome.has_value(); });
-  EXPECT_FALSE(write.has_succeeded());
+  EXPECT_EQ(write.outcome, OperationResult::Outcome::NotExecuted);
+  EXPECT_EQ(stage.stored(0).version, latest.version);
   stage.simulation.start_all();
   expect_recovery(stage, 0, latest);
 }

@@ -399,6 +399,8 @@ TEST_P(DoubtSim, KeepsThePromisesDespiteDamageOrAClockStep) {
     std::cout << "  " << event << ": " << statistics[event] << "\n";
     EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
   }
+  std::cout << "  logs merged after the fault: " << statistics["logs merged after the fault"]
+            << "\n";
 }
 
 }  // namespace

@@ -14,14 +14,14 @@ void FakeStore::measure() {
                          .is_damaged = has_met_damage_,
                          .has_expiring_keys = server_.has_expiring_keys};
     if (server_.follows_wall_clock) {
-      figures.clock_lead_ms = 0;
+      figures.clock_lead_ms = server_.clock_offset_ms;
     }
     listener_->on_store_measured(figures);
   }
 }
 
 void FakeStore::verify() {
-  if (server_.damaged_stripes != 0) {
+  if (server_.damaged_stripes != 0 || !server_.unreadable_key.empty()) {
     has_met_damage_ = true;
     loop_.after({}, [this] { measure(); });
   }

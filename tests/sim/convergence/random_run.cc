@@ -1,6 +1,7 @@
 #include "tests/sim/convergence/random_run.h"
 
 #include <algorithm>
+#include <optional>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -187,7 +188,8 @@ class RandomRun {
     follow_wall_clocks(cluster_, is_clock);
     disturb(Millis(50), 4);
     const Millis length(1'500);
-    run_.world().after(run_.up_to(length / 2), [this, is_clock] {
+    std::optional<Stamp> merged_before_fault;
+    run_.world().after(run_.up_to(length / 2), [this, is_clock, &merged_before_fault] {
       Machine* const leader = run_.chance(0.6) ? cluster_.leader() : nullptr;
       Machine& machine = leader != nullptr ? *leader : cluster_.any_member();
       // No node notices a step that is made and undone while it does not run.
@@ -196,6 +198,7 @@ class RandomRun {
         return;
       }
       machine.has_lost_data = true;
+      merged_before_fault = latest_merged_log();
       if (is_clock) {
         step_clock(run_, machine, kHourMs);
         // An idle node reads its clock only once in each status interval.
@@ -207,12 +210,32 @@ class RandomRun {
     });
     disturb(length, 16);
     force_after_flush();
+    // If the faulty leader leaves only copying followers, they merge their keys. A write that was
+    // not acknowledged may then remain in part, which the promises allow. No acknowledged one may
+    // be lost.
+    if (simulation_.await_serving() && merged_before_fault &&
+        latest_merged_log() > *merged_before_fault) {
+      run_.count("logs merged after the fault");
+      cluster_.has_restarted_majority = true;
+    }
     simulation_.settle();
     simulation_.probe();
     simulation_.stop_all();
   }
 
  private:
+  /// Returns the ballot of the latest log that has begun with a merge, and that some member stores.
+  Stamp latest_merged_log() {
+    Stamp latest;
+    for (const Machine* const machine : cluster_.members()) {
+      const NodeState state = machine->saved_state().value_or(NodeState());
+      for (const StoredReplica& stored : state.log.replicas) {
+        latest = stored.config.is_merged ? std::max(latest, stored.config.ballot) : latest;
+      }
+    }
+    return latest;
+  }
+
   /// A replica that has missed the founding after a flush is no witness until it has copied. If
   /// damage closes a second store meanwhile, no majority is intact, so the ring asks for the
   /// operator.
