@@ -89,6 +89,25 @@ def test_a_leader_whose_clock_steps_and_returns_changes_no_expiry(tmp_path, kind
         assert [refills(ring, node) for node in ring.others(leader)] == [{}, {}]
 
 
+@pytest.mark.parametrize("kind", ["durable-redis", pytest.param("redis", marks=SLOW)])
+def test_a_node_that_starts_with_its_clock_behind_and_then_right_keeps_no_wrong_expiry(tmp_path, kind):
+    with FaultyRing(tmp_path, engine_in_turn(1), kind=kind, has_clocks=True) as ring:
+        leader = ring.start_all().leader()
+        values = fill_expiring(ring, leader)
+        node = ring.others(leader)[0]
+        for minutes in (-120, 0):
+            ring.wait_healthy()
+            ring.terminate(node)
+            for machine in machines_of(node):
+                machine.set_clock(minutes)
+            ring.start(node)
+            wait_refilled(ring, node, "clock")
+        ring.wait_healthy()
+        check_keys(ring, values)
+        with ring.replica(node) as store, ring.replica(leader) as other:
+            assert all(abs(store.seconds_left(key) - other.seconds_left(key)) < STEP_SECONDS for key in values)
+
+
 @SLOW
 def test_a_step_of_only_the_servers_clock_is_noticed_too(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(1), has_clocks=True) as ring:

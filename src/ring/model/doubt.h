@@ -14,6 +14,7 @@
 
 #include <array>
 #include <cstdint>
+#include <limits>
 #include <string_view>
 #include <tuple>
 #include <vector>
@@ -60,10 +61,12 @@ struct Doubt {
 
 /// What a node must remember across a restart to doubt its own store, or to warn another node.
 struct DoubtState {
+  static constexpr std::int64_t kUnmeasured = std::numeric_limits<std::int64_t>::min();
+
   Doubt own{};
   /// How far the store's clock was ahead of all partners' when the stored expiry times were right.
-  /// It is negative until it has been measured, as after an upgrade.
-  std::int64_t clock_lead_ms = -1;
+  /// It is negative if that clock was behind them all, and kUnmeasured after an upgrade.
+  std::int64_t clock_lead_ms = kUnmeasured;
   /// These members have run without `convergence: on`, and have not yet been told so.
   std::vector<NodeId> bypassers{};
 

@@ -159,6 +159,24 @@ TEST_P(Deferring, ALaggingReplicaWaitsForTheIntactOneThatHasTheWrite) {
   expect_recovery(stage, 0, latest);
 }
 
+TEST_P(Deferring, ItWarnsAFounderToWhichItsOwnLinkIsDown) {
+  DoubtStage stage(GetParam());
+  const Entry latest = write_past_third(stage, 0, Kind::Append);
+  stage.flicker({0});
+  stage.cluster.start(stage.node(2));
+  stage.run_for(Seconds(5));
+  const std::size_t doubting = stage.node(0).address.machine;
+  const std::size_t founder = stage.node(2).address.machine;
+  stage.hook = [=](Transmission& message) {
+    message.breaks_connection |= message.from == doubting && message.to == founder &&
+                                 message.type == MessageType::Status && !message.is_reply;
+  };
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.stored(2), stage.value);
+  stage.hook = {};
+  expect_recovery(stage, 0, latest);
+}
+
 TEST_P(Deferring, ForceGivesUpTheAbsentReplica) {
   DoubtStage stage(GetParam());
   write_past_third(stage, 0, Kind::Append);

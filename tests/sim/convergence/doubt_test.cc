@@ -4,6 +4,7 @@
 #include <iostream>
 #include <limits>
 #include <string>
+#include <utility>
 
 #include <gtest/gtest.h>
 
@@ -161,6 +162,56 @@ TEST_P(Doubting, AClockThatMovedAheadWhileTheNodeWasDownCausesOneRefill) {
     EXPECT_EQ(stage.refills(1), 1U);
   }
   EXPECT_EQ(stage.stored(1), stage.value);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, EachRestartWithAnotherOffsetCausesOneRefill) {
+  DoubtStage stage(GetParam());
+  unsigned refills = 0;
+  for (const std::int64_t offset_ms :
+       {-kHourMs, -kHourMs, std::int64_t{0}, kHourMs, std::int64_t{0}}) {
+    stage.cluster.kill(stage.node(1));
+    refills += std::exchange(stage.node(1).clock_offset_ms, offset_ms) != offset_ms ? 1U : 0U;
+    stage.cluster.start(stage.node(1));
+    stage.run_for(Seconds(10));
+    stage.await_trust();
+    EXPECT_EQ(stage.refills(1), refills);
+  }
+  EXPECT_EQ(stage.refills(0) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AReturningReplicaIsNotOutvotedByTwoClocksInDoubt) {
+  DoubtStage stage(GetParam());
+  stage.run_for(Seconds(1));
+  stage.cluster.kill(stage.node(2));
+  for (const MemberIndex seat : {0U, 1U}) {
+    step_clock(stage.run, stage.node(seat), kHourMs);
+  }
+  stage.run_for(Seconds(5));
+  stage.cluster.start(stage.node(2));
+  stage.await("both refills", [&] { return stage.refills(0) == 1 && stage.refills(1) == 1; });
+  stage.run_for(Seconds(10));
+  stage.await_trust();
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    EXPECT_EQ(stage.stored(seat), stage.value);
+  }
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(Doubting, AClockBeyondAllExpiryTimesKeepsItsReplicaInDoubt) {
+  constexpr std::int64_t kYears140Ms = kHourMs * 24 * 365 * 140;
+  DoubtStage stage(GetParam());
+  follow_wall_clocks(stage.cluster, false);
+  stage.cluster.kill(stage.node(1));
+  stage.node(1).clock_offset_ms = kYears140Ms;
+  stage.cluster.start(stage.node(1));
+  stage.run_for(Seconds(20));
+  EXPECT_EQ(stage.refills(1), 0U);
+  EXPECT_TRUE(stage.reports(1, "until you have set the clock"));
+  stage.ask(0, Kind::Append);
+  stage.node(1).clock_offset_ms = 0;
+  stage.await("the refill", [&] { return stage.refills(1) == 1; });
   EXPECT_EQ(stage.finish(), "");
 }
 
@@ -366,7 +417,7 @@ TEST_P(Doubting, DamageBeforeAReplicaHasJoinedTheLogAfterAFlushNeedsTheOperator)
   stage.rejoin(2);
   stage.run_for(Seconds(10));
   EXPECT_EQ(stage.refills(0), 0U);
-  EXPECT_NE(stage.report(1).blocked_by.find("`kvferry ring force`"), std::string::npos);
+  EXPECT_NE(stage.report(1).blocked_by.find("no leader without"), std::string::npos);
   EXPECT_TRUE(stage.force(1));
   stage.await_trust();
   EXPECT_EQ(stage.stored(0).content, acknowledged.content);

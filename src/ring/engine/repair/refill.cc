@@ -144,7 +144,7 @@ void Refill::step() {
       state.is_ready() || (doubt.reason == DoubtReason::Damage && state.has_loaded());
   const bool is_due = node_.environment.now() >= due_at() && have_sources_answered();
   if (found.verdict == RefillPlan::Verdict::Refill && has_own_store && is_due &&
-      !node_.members.is_excluded()) {
+      !node_.members.is_excluded() && !node_.clock_watch.is_out_of_range()) {
     begin();
   }
 }
@@ -186,7 +186,8 @@ bool Refill::force() {
     return false;
   }
   const RefillPlan found = plan();
-  if (found.verdict == RefillPlan::Verdict::Wait && !is_unusable(node_, found)) {
+  const bool must_wait = found.verdict == RefillPlan::Verdict::Wait && !is_unusable(node_, found);
+  if (must_wait || node_.clock_watch.is_out_of_range()) {
     return false;
   }
   if (would_refill_by_force(found)) {
@@ -205,6 +206,9 @@ std::string Refill::remedy() const {
   }
   if (!node_.state.has_loaded()) {
     return "once the other replicas serve, restart it with an empty store";
+  }
+  if (node_.clock_watch.is_out_of_range()) {
+    return "its clock is past the year 2100, so it keeps its data until you have set the clock";
   }
   const RefillPlan found = plan();
   if (found.verdict == RefillPlan::Verdict::Refill) {

@@ -23,6 +23,18 @@ static_assert(kIntervalsToTellPartners < kIntervalsAfterStep, "a refill must not
 /// With fewer other clocks, a node cannot tell whose is wrong.
 constexpr std::size_t kClocksToJudgeMin = 2;
 
+/// The start of the year 2100. Durable and embedded stores hold expiry times only until 2106.
+constexpr std::int64_t kStoreClockMaxMs = 4'102'444'800'000;
+
+/// The first statuses on a link lack the tail, and so would hide the peer's doubt.
+bool trusts_its_clock(const NodeStatus* status) {
+  if (status == nullptr || (status->offers_tail && !status->tail)) {
+    return false;
+  }
+  const Doubt doubt = status->doubt();
+  return !doubt.awaits_refill() || doubt.reason != DoubtReason::Clock;
+}
+
 bool is_step(std::int64_t difference_ms) {
   return std::abs(difference_ms) > kClockSkewMax.count();
 }
@@ -136,33 +148,52 @@ void ClockWatch::check_store_clock() {
   store_lead_ms_ = lead_ms ? lead_ms : store_lead_ms_;
 }
 
-/// Finds a step that was made while the node did not run. Only a clock that has moved ahead counts.
-/// If this one is behind instead, the partners may have dropped keys that only this replica has.
-void ClockWatch::check_lead() {
-  std::int64_t lead_ms = std::numeric_limits<std::int64_t>::max();
+/// Returns how far the store's clock is outside the span of the partners' clocks. A partner that
+/// doubts its clock does not count, because it may have dropped keys that only this replica still
+/// has.
+std::optional<std::int64_t> ClockWatch::measure_lead() const {
+  std::int64_t earliest_ms = std::numeric_limits<std::int64_t>::max();
+  std::int64_t latest_ms = std::numeric_limits<std::int64_t>::min();
   std::size_t clocks = 0;
   for (const NodeId partner : node_.layout().partners()) {
     const Peer* const peer = peers_.find(partner);
-    if (peer != nullptr && peer->clock_base_ms) {
-      lead_ms = std::min(lead_ms, base_ms_ - *peer->clock_base_ms);
+    if (peer != nullptr && peer->clock_base_ms && trusts_its_clock(peers_.status(partner))) {
+      earliest_ms = std::min(earliest_ms, *peer->clock_base_ms);
+      latest_ms = std::max(latest_ms, *peer->clock_base_ms);
       ++clocks;
     }
   }
-  if (clocks < kClocksToJudgeMin || !state_.is_ready() || !store_lead_ms_) {
+  if (clocks < kClocksToJudgeMin || !store_lead_ms_) {
+    return std::nullopt;
+  }
+  const std::int64_t own_ms = base_ms_ + *store_lead_ms_;
+  return own_ms - std::clamp(own_ms, earliest_ms, latest_ms);
+}
+
+/// Finds a step that was made while the node did not run. The stored expiry times have the offset
+/// with which they were written, so they are too early or too late after a step in either
+/// direction.
+void ClockWatch::check_lead() {
+  const std::optional<std::int64_t> lead_ms = measure_lead();
+  if (!lead_ms || !state_.is_ready()) {
     return;
   }
-  lead_ms = std::max<std::int64_t>(lead_ms + *store_lead_ms_, 0);
-  const std::int64_t growth_ms = lead_ms - state_.get().doubts.clock_lead_ms;
+  const std::int64_t stored_ms = state_.get().doubts.clock_lead_ms;
+  const bool is_known = stored_ms != DoubtState::kUnmeasured;
+  const std::int64_t growth_ms = is_known ? *lead_ms - stored_ms : 0;
   const bool is_first = !std::exchange(has_checked_lead_, true);
   const bool had_expiring_keys = state_.opening().has_records && state_.figures().has_expiring_keys;
-  const bool is_known = state_.get().doubts.clock_lead_ms >= 0;
-  if (is_known && is_first && growth_ms > kClockSkewMax.count() && had_expiring_keys) {
-    node_.log(base::LogLevel::Warning, "the store's clock has moved ahead since the node last ran",
+  if (is_first && is_step(growth_ms) && had_expiring_keys) {
+    node_.log(base::LogLevel::Warning, "the store's clock was stepped since the node last ran",
               {{"step_ms", std::to_string(growth_ms)}});
     note_step().may_be_harmless = false;
   } else if (!is_known || std::abs(growth_ms) > kClockSkewMax.count() / 2) {
-    state_.edit().doubts.clock_lead_ms = lead_ms;
+    state_.edit().doubts.clock_lead_ms = *lead_ms;
   }
+}
+
+bool ClockWatch::is_out_of_range() const {
+  return store_lead_ms_ && node_.environment.unix_ms() + *store_lead_ms_ > kStoreClockMaxMs;
 }
 
 /// Keeps the old offset to a partner that has stepped, because this clock may be the next. A
@@ -189,6 +220,9 @@ void ClockWatch::follow_partners() {
 void ClockWatch::step() {
   check();
   check_store_clock();
+  if (!episode_ && is_out_of_range() && !node_.layout().partners().empty()) {
+    note_step().may_be_harmless = false;
+  }
   if (!episode_) {
     follow_partners();
     check_lead();

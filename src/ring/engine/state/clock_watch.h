@@ -6,7 +6,7 @@
 //
 // - The machine's wall clock moves against its monotonic clock.
 // - The clock of a store on another machine moves against this machine's.
-// - After a start, the store's clock is further ahead of the partners' than before.
+// - After a start, the store's clock has another offset to the partners' than before.
 //
 // A step proves harmless if the store has had no expiring key, or if all partners have made it too.
 // The latter also covers a machine that was suspended, whose monotonic clock has stood still.
@@ -41,6 +41,8 @@ class ClockWatch {
   void check();
   /// Compares the clock with those of the store and the partners. It runs whenever the node wakes.
   void step();
+  /// Whether the store's clock is too far ahead for expiry times. No refill helps until it is set.
+  bool is_out_of_range() const;
 
  private:
   /// How far this machine's clock is normally ahead of one partner's.
@@ -66,6 +68,7 @@ class ClockWatch {
   bool is_shared(const Episode& episode) const;
   void note_stepped_partners(Episode& episode) const;
   void check_store_clock();
+  std::optional<std::int64_t> measure_lead() const;
   void check_lead();
   void follow_partners();
 

@@ -29,9 +29,14 @@ void NodeClock::check(std::vector<std::int64_t> bases_ms) {
   const std::int64_t own = base_of(environment_.unix_ms());
   bases_ms.push_back(own);
   std::ranges::sort(bases_ms);
-  // With an even number of clocks, any value between the middle two is a median.
-  const std::int64_t median =
-      std::clamp(own, bases_ms[(bases_ms.size() - 1) / 2], bases_ms[bases_ms.size() / 2]);
+  // With an even number of clocks, any value between the middle two is a median. A node that has
+  // been outvoted keeps its correction while a peer is away, because its stored expiry times depend
+  // on it.
+  const std::int64_t preferred = correction_ms_ == 0 ? own : base_ms_;
+  const std::int64_t median = bases_ms.size() == 1
+                                  ? preferred
+                                  : std::clamp(preferred, bases_ms[(bases_ms.size() - 1) / 2],
+                                               bases_ms[bases_ms.size() / 2]);
   const std::int64_t correction = std::abs(median - own) > kClockSkewMax.count() ? median - own : 0;
   if (correction != 0 && correction_ms_ == 0) {
     environment_.log(base::LogLevel::Warning,

@@ -360,7 +360,11 @@ void RangeLogs::start_replicas() {
 void RangeLogs::serve(NodeId sender, Survey request, Respond<SurveyReply> respond) {
   follow_changes();
   const Peer* const peer = node_.peers.find(sender);
-  const bool reads_tail = sender == node_.self() || (peer != nullptr && peer->offers_tail);
+  // This node's own link to the sender may be down. All members had protocol 4 when it began to use
+  // it.
+  const bool is_known = peer != nullptr && (peer->offers_tail || peer->status.has_value());
+  const bool reads_tail =
+      is_known ? peer->offers_tail : sender == node_.self() || node_.state.get().tail.has_value();
   if (!reads_tail || node_.settings.protocol < kTailProtocol) {
     respond = [finish = std::move(respond)](SurveyReply* reply) mutable {
       if (reply != nullptr) {

@@ -42,6 +42,18 @@ TEST(NodeClock, FollowsTheMedianOnlyBeyondTheSkewLimit) {
   EXPECT_EQ(time.warnings, 1);
 }
 
+TEST(NodeClock, KeepsItsCorrectionWhilePeersAreAway) {
+  ManualTime time;
+  NodeClock clock(time);
+  clock.check({2 * kStartMs, 2 * kStartMs});
+  clock.check({2 * kStartMs});
+  EXPECT_EQ(clock.correction_ms(), kStartMs);
+  clock.check({});
+  EXPECT_EQ(clock.correction_ms(), kStartMs);
+  clock.check({kStartMs});
+  EXPECT_EQ(clock.correction_ms(), 0);
+}
+
 TEST(NodeClock, OneWrongPeerDoesNotMoveIt) {
   ManualTime time;
   NodeClock clock(time);
