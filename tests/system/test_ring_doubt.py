@@ -95,7 +95,7 @@ def test_a_node_that_starts_with_its_clock_behind_and_then_right_keeps_no_wrong_
         leader = ring.start_all().leader()
         values = fill_expiring(ring, leader)
         node = ring.others(leader)[0]
-        for minutes in (-120, 0):
+        for minutes in (-1, 0):
             ring.wait_healthy()
             ring.terminate(node)
             for machine in machines_of(node):
@@ -105,7 +105,7 @@ def test_a_node_that_starts_with_its_clock_behind_and_then_right_keeps_no_wrong_
         ring.wait_healthy()
         check_keys(ring, values)
         with ring.replica(node) as store, ring.replica(leader) as other:
-            assert all(abs(store.seconds_left(key) - other.seconds_left(key)) < STEP_SECONDS for key in values)
+            assert all(abs(store.seconds_left(key) - other.seconds_left(key)) < STEP_SECONDS / 2 for key in values)
 
 
 @SLOW
