@@ -108,6 +108,22 @@ def test_a_node_that_starts_with_its_clock_behind_and_then_right_keeps_no_wrong_
             assert all(abs(store.seconds_left(key) - other.seconds_left(key)) < STEP_SECONDS / 2 for key in values)
 
 
+def test_a_write_through_a_node_whose_clock_has_just_stepped_gets_its_time_to_live(tmp_path):
+    with FaultyRing(tmp_path, engine_in_turn(0), kind="durable-redis", has_clocks=True) as ring:
+        leader = ring.start_all().leader()
+        fill_expiring(ring, leader)
+        node = ring.others(leader)[0]
+        with ring.strings(node) as client, ring.replica(leader) as store:
+            for number, minutes in enumerate([1, 0, -1, 0]):
+                key = "after:%d" % number
+                node.machine.set_clock(minutes)
+                assert client.set(key, b"open", 3000)
+                ring.wait_stored({key: b"open"}, [leader])
+                assert abs(store.seconds_left(key) - 3000) < STEP_SECONDS / 2
+                ring.wait(lambda count=number: node.server.log().count("machine's clock was stepped") > count,
+                          "the node notices the step")
+
+
 @SLOW
 def test_a_step_of_only_the_servers_clock_is_noticed_too(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(1), has_clocks=True) as ring:

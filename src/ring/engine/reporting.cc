@@ -325,7 +325,8 @@ Routing routing_of(const Node& node) {
       .has_member_list = node.context.members.list().exists(),
       .is_outvoted = has_outvoted_settings(node.context),
       .clock_correction_ms =
-          node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
+          node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs,
+      .clock_anchor_ms = node.context.clock.anchor_ms()};
   for (const auto& [id, member] : node.context.roster.all()) {
     const NodeStatus* const status = node.context.peers.in_step(id);
     const bool is_whole = id == node.context.self()

@@ -13,6 +13,7 @@
 #include "ring/dynomite/failure.h"
 #include "ring/dynomite/memcache_plan.h"
 #include "ring/dynomite/nondeterministic.h"
+#include "ring/engine/state/node_clock.h"
 #include "ring/model/key_name.h"
 #include "ring/service/keyspace_requests.h"
 #include "ring/service/memcache_operation.h"
@@ -182,7 +183,8 @@ bool EnginePath::takes_plain(const call::Call& call, const memcache::Request& re
 
 std::int64_t EnginePath::unix_ms() const {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::floor<base::Millis>(now).count() + routing_.clock_correction_ms;
+  return ring_unix_ms(std::chrono::floor<base::Millis>(now).count() + routing_.clock_correction_ms,
+                      std::chrono::steady_clock::now(), routing_.clock_anchor_ms);
 }
 
 void EnginePath::send(call::Call& call, const redis::Request& request, const ring::Way& way,

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "ring/engine/state/node_clock.h"
 #include "ring/engine/state/operation.h"
 #include "ring/model/key_name.h"
 #include "ring/service/engine_runner.h"
@@ -15,6 +16,12 @@
 
 namespace kvferry::convergence {
 namespace {
+
+std::int64_t ring_time_of(EngineRunner& runner) {
+  const Routing& routing = runner.engine().routing();
+  return ring_unix_ms(runner.environment().unix_ms() + routing.clock_correction_ms,
+                      runner.environment().now(), routing.clock_anchor_ms);
+}
 
 constexpr std::size_t kImportShownKeyBytes = 100;
 
@@ -44,8 +51,7 @@ class ChunkImport : public std::enable_shared_from_this<ChunkImport> {
         done_(std::move(done)) {}
 
   void run() {
-    const std::int64_t unix_ms =
-        runner_.environment().unix_ms() + runner_.engine().routing().clock_correction_ms;
+    const std::int64_t unix_ms = ring_time_of(runner_);
     keys_.clear();
     while (!rest_.rest().empty() && batch_.size() < kBatchRequestsMax &&
            batch_.requests.size() < kBatchRequestBytesMax) {
@@ -147,8 +153,7 @@ class ChunkImport : public std::enable_shared_from_this<ChunkImport> {
 void import_piece(EngineRunner& runner, const ImportedPiece& imported, Importer::Done done) {
   const BackupKey& key = imported.key;
   const bool is_last = (key.encoding & kValueGoesOn) == 0;
-  const std::int64_t unix_ms =
-      runner.environment().unix_ms() + runner.engine().routing().clock_correction_ms;
+  const std::int64_t unix_ms = ring_time_of(runner);
   Stage stage{.key = key_name(key.database, key.key),
               .piece = {.id = imported.id, .index = imported.index, .kind = Piece::Kind::Discard}};
   const bool has_expired = key.expiry != kPersistent && key.expiry <= unix_ms;

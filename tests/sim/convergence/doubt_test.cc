@@ -181,6 +181,36 @@ TEST_P(Doubting, EachRestartWithAnotherOffsetCausesOneRefill) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Doubting, AHostThatStartsFirstWithItsClockAheadDoesNotLead) {
+  DoubtStage stage(GetParam());
+  stage.simulation.stop_all();
+  step_clock(stage.run, stage.node(0), kHourMs);
+  stage.cluster.start(stage.node(0));
+  stage.run_for(Seconds(3));
+  stage.cluster.start(stage.node(1));
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.report(0).counters.elections_won, 0U);
+  stage.ask(0, Kind::Get);
+  stage.cluster.start(stage.node(2));
+  stage.await("the refill", [&] { return stage.refills(0) == 1; });
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_EQ(stage.stored(0), stage.value);
+}
+
+TEST_P(Doubting, ARightClockBesideOneThatIsBehindNeedsNoRefill) {
+  DoubtStage stage(GetParam());
+  stage.simulation.stop_all();
+  stage.node(1).clock_offset_ms = -kHourMs;
+  for (const MemberIndex seat : {0U, 1U, 2U}) {
+    stage.cluster.start(stage.node(seat));
+    stage.run_for(Seconds(10));
+  }
+  stage.await_trust();
+  EXPECT_EQ(stage.refills(0) + stage.refills(2), 0U);
+  EXPECT_EQ(stage.refills(1), 1U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Doubting, AReturningReplicaIsNotOutvotedByTwoClocksInDoubt) {
   DoubtStage stage(GetParam());
   stage.run_for(Seconds(1));

@@ -6,6 +6,7 @@
 #include <limits>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/node_runtime.h"
@@ -23,6 +24,9 @@ static_assert(kIntervalsToTellPartners < kIntervalsAfterStep, "a refill must not
 /// With fewer other clocks, a node cannot tell whose is wrong.
 constexpr std::size_t kClocksToJudgeMin = 2;
 
+/// Beside only one other clock, a lead counts from this size on. Drift during a stop stays below
+/// it.
+constexpr base::Millis kLeadOverSolePartnerMin{30'000};
 /// The start of the year 2100. Durable and embedded stores hold expiry times only until 2106.
 constexpr std::int64_t kStoreClockMaxMs = 4'102'444'800'000;
 
@@ -68,6 +72,7 @@ ClockWatch::Episode& ClockWatch::note_step() {
     episode_ = {.store_lead_ms = store_lead_ms_, .may_be_harmless = !state_.doubt().exists()};
   }
   episode_->is_unreported = true;
+  episode_->awaits_second_opinion = false;
   has_checked_lead_ = true;  // This step explains any lead.
   node_.announce();
   return *episode_;
@@ -192,6 +197,44 @@ void ClockWatch::check_lead() {
   }
 }
 
+/// Covers a start while only one partner runs, as after a power loss. Either clock may be wrong
+/// then, but only the later one drops keys. That replica doubts its store until a third clock
+/// decides.
+void ClockWatch::check_lead_over_sole_partner() {
+  const std::int64_t stored_ms = state_.get().doubts.clock_lead_ms;
+  const bool has_expiring_keys =
+      state_.is_ready() && state_.opening().has_records && state_.figures().has_expiring_keys;
+  if (has_checked_lead_ || stored_ms == DoubtState::kUnmeasured || !has_expiring_keys) {
+    return;
+  }
+  std::vector<std::int64_t> bases_ms;
+  for (const NodeId partner : node_.layout().partners()) {
+    const Peer* const peer = peers_.find(partner);
+    if (peer != nullptr && peer->clock_base_ms) {
+      bases_ms.push_back(*peer->clock_base_ms);
+    }
+  }
+  const bool lacks_others = bases_ms.size() == 1 && node_.layout().partners().size() > 1;
+  if (!lacks_others || peers_.is_settling() || state_.doubt().exists()) {
+    return;
+  }
+  const std::int64_t growth_ms =
+      base_ms_ + store_lead_ms_.value_or(0) - bases_ms.front() - stored_ms;
+  if (growth_ms >= kLeadOverSolePartnerMin.count()) {
+    node_.log(base::LogLevel::Warning, "the store's clock is far ahead of the only other one",
+              {{"step_ms", std::to_string(growth_ms)}});
+    Episode& episode = note_step();
+    episode.may_be_harmless = false;
+    episode.awaits_second_opinion = true;
+  }
+}
+
+bool ClockWatch::is_refuted(const Episode& episode) const {
+  const std::optional<std::int64_t> lead_ms =
+      episode.awaits_second_opinion ? measure_lead() : std::nullopt;
+  return lead_ms && !is_step(*lead_ms - state_.get().doubts.clock_lead_ms);
+}
+
 bool ClockWatch::is_out_of_range() const {
   return store_lead_ms_ && node_.environment.unix_ms() + *store_lead_ms_ > kStoreClockMaxMs;
 }
@@ -226,6 +269,7 @@ void ClockWatch::step() {
   if (!episode_) {
     follow_partners();
     check_lead();
+    check_lead_over_sole_partner();
     return;
   }
   Episode& episode = *episode_;
@@ -237,6 +281,11 @@ void ClockWatch::step() {
   if (!doubt.awaits_refill()) {
     episode_.reset();
     baselines_.clear();
+    return;
+  }
+  if (doubt.reason == DoubtReason::Clock && is_refuted(episode)) {
+    episode_.reset();
+    state_.end_doubt("the clock of another replica agrees with its own");
     return;
   }
   if (doubt.reason != DoubtReason::Clock || !episode.may_be_harmless) {

@@ -58,7 +58,8 @@ class ClockWatch {
     std::set<NodeId> stepped_partners{};          // They have doubted their own clocks meanwhile.
     unsigned machine_steps = 0;
     bool may_be_harmless = true;  // The replica had no other doubt, and the node saw each step.
-    bool is_unreported = true;    // The last step has not yet caused doubt.
+    bool awaits_second_opinion = false;  // Only one partner's clock has suggested the step.
+    bool is_unreported = true;           // The last step has not yet caused doubt.
   };
 
   std::int64_t read_base_ms() const;
@@ -70,6 +71,8 @@ class ClockWatch {
   void check_store_clock();
   std::optional<std::int64_t> measure_lead() const;
   void check_lead();
+  void check_lead_over_sole_partner();
+  bool is_refuted(const Episode& episode) const;
   void follow_partners();
 
   NodeRuntime& node_;

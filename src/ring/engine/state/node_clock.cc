@@ -1,11 +1,29 @@
 #include "ring/engine/state/node_clock.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <string>
 #include <utility>
 
 namespace kvferry::convergence {
+namespace {
+
+/// The jitter of the measurements stays below this, so it does not move the anchor.
+constexpr base::Millis kAnchorErrorMax = kClockSkewMax / 4;
+
+}  // namespace
+
+std::int64_t ring_unix_ms(std::int64_t corrected_wall_ms, base::SteadyTime now,
+                          std::optional<std::int64_t> anchor_ms) {
+  if (!anchor_ms) {
+    return corrected_wall_ms;
+  }
+  const std::int64_t anchored_ms =
+      std::chrono::floor<base::Millis>(now.time_since_epoch()).count() + *anchor_ms;
+  return std::abs(corrected_wall_ms - anchored_ms) > kClockSkewMax.count() ? anchored_ms
+                                                                           : corrected_wall_ms;
+}
 
 NodeClock::NodeClock(Environment& environment)
     : environment_(environment),
@@ -46,7 +64,9 @@ void NodeClock::check(std::vector<std::int64_t> bases_ms) {
   }
   correction_ms_ = correction;
   base_ms_ = own + correction;
-  is_checked_ = true;
+  if (!anchor_ms_ || std::abs(base_ms_ - *anchor_ms_) > kAnchorErrorMax.count()) {
+    anchor_ms_ = base_ms_;
+  }
 }
 
 }  // namespace kvferry::convergence

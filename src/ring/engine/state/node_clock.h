@@ -9,8 +9,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
+#include "core/base/clock.h"
 #include "ring/model/environment.h"
 #include "ring/model/hybrid_clock.h"
 
@@ -18,12 +20,17 @@ namespace kvferry::convergence {
 
 inline constexpr base::Millis kClockSkewMax{1'000};
 
+/// Returns the ring's time for a thread that has only a copy of NodeClock::anchor_ms(). The wall
+/// clock is more precise, but it may have been stepped since its correction was computed.
+std::int64_t ring_unix_ms(std::int64_t corrected_wall_ms, base::SteadyTime now,
+                          std::optional<std::int64_t> anchor_ms);
+
 class NodeClock {
  public:
   explicit NodeClock(Environment& environment);
 
   /// Returns a stamp that exceeds the earlier ones, and those that observe() has accepted.
-  Stamp next() { return stamps_.next(is_checked_ ? unix_ms() : 0); }
+  Stamp next() { return stamps_.next(anchor_ms_ ? unix_ms() : 0); }
   void observe(const Stamp& stamp) { stamps_.observe(stamp); }
   std::int64_t unix_ms() const { return steady_ms() + base_ms_; }
 
@@ -36,6 +43,8 @@ class NodeClock {
   void tick();
   /// What check() adds to the machine's clock.
   std::int64_t correction_ms() const noexcept { return correction_ms_; }
+  /// Roughly unix_ms() minus the steady clock, once check() has run. It seldom changes.
+  std::optional<std::int64_t> anchor_ms() const noexcept { return anchor_ms_; }
 
  private:
   std::int64_t steady_ms() const;
@@ -46,7 +55,7 @@ class NodeClock {
   std::int64_t correction_ms_ = 0;
   std::int64_t ticked_at_ms_;  // By the steady clock.
   Stamp ticked_stamp_;
-  bool is_checked_ = false;
+  std::optional<std::int64_t> anchor_ms_;
 };
 
 }  // namespace kvferry::convergence

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,7 +47,8 @@ struct Routing {
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;
-  std::int64_t clock_correction_ms = 0;  // To add to the wall clock for expiry times.
+  std::int64_t clock_correction_ms = 0;           // To add to the wall clock for expiry times.
+  std::optional<std::int64_t> clock_anchor_ms{};  // As in NodeClock.
 
   /// The datacenter that leads the logs; empty while the ring has none. They serve the requests for
   /// which needs_log() holds, unless a key's bucket type is among `unlogged_buckets`.

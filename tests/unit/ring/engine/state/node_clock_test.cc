@@ -54,6 +54,17 @@ TEST(NodeClock, KeepsItsCorrectionWhilePeersAreAway) {
   EXPECT_EQ(clock.correction_ms(), 0);
 }
 
+TEST(NodeClock, ItsAnchorHidesAStepThatNoCheckHasSeen) {
+  ManualTime time;
+  NodeClock clock(time);
+  EXPECT_EQ(ring_unix_ms(2 * kStartMs, time.now(), clock.anchor_ms()), 2 * kStartMs);
+  clock.check({});
+  const std::int64_t limit = kStartMs + kClockSkewMax.count();
+  EXPECT_EQ(ring_unix_ms(limit, time.now(), clock.anchor_ms()), limit);
+  EXPECT_EQ(ring_unix_ms(limit + 1, time.now(), clock.anchor_ms()), kStartMs);
+  EXPECT_EQ(ring_unix_ms(0, time.now(), clock.anchor_ms()), kStartMs);
+}
+
 TEST(NodeClock, OneWrongPeerDoesNotMoveIt) {
   ManualTime time;
   NodeClock clock(time);
