@@ -157,7 +157,8 @@ bool LogDirectory::lags_behind_log(const Range& range) const {
     return false;
   }
   const RangeStatus* const status = status_of(node_.self(), layout()->ranges[range.index]);
-  return status == nullptr || !status->is_current;
+  // A replica that has yet to join this log is current only in an earlier one.
+  return status == nullptr || !status->is_current || status->config.ballot.is_zero();
 }
 
 }  // namespace kvferry::convergence
