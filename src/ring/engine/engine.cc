@@ -194,7 +194,10 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
   }
   const members::Role role = node.context.members.role();
   if (command.kind == Kind::Force && role != members::Role::Replaced) {
-    if (!node.context.members.traces().rivals().empty()) {
+    // A member without the marks that show a dispute still sees that the others have found one.
+    const members::Traces& traces = node.context.members.traces();
+    if (!traces.rivals().empty() ||
+        (node.context.state.is_whole() && traces.knows_of_outvoted_member())) {
       return choose_history(node.context);
     }
     if (node.logs.choose()) {

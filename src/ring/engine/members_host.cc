@@ -34,6 +34,7 @@ members::Profile MembersHost::profile() const {
 members::LocalFacts MembersHost::facts() const {
   const LocalState& local = node_.context.state;
   const NodeState& state = local.get();
+  const Ordering& ordering = node_.directory.ordering();
   const bool is_versioned = state.phase >= Phase::Switched;
   const bool has_records =
       node_.context.records.count() != 0 || (local.is_ready() && local.opening().has_records);
@@ -48,8 +49,10 @@ members::LocalFacts MembersHost::facts() const {
           .has_records = has_records,
           .profile = profile(),
           .has_data = !state.complete.empty(),
-          .failovers = node_.directory.ordering().generation,
-          .is_failover_forced = !node_.directory.ordering().abandoned.empty()};
+          .decisions = {.epoch = local.epoch(),
+                        .failovers = ordering.generation,
+                        .failover_stamp = ordering.stamp,
+                        .is_failover_forced = !ordering.abandoned.empty()}};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {

@@ -109,6 +109,7 @@ void Node::tick() {
   proposer.tick();
   hint_sender.tick();
   exports.tick();
+  logs.review_peers();
   context.wake_for_routine();
   context.environment.after(context.settings.status_interval, [this] { tick(); });
 }
@@ -148,6 +149,7 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
     status.tail->saved_synced = anti_entropy.saved_synced();
     status.tail->mark = context.members.traces().saved();
     status.tail->ranges = logs.tails();
+    status.tail->intact_outgoing = context.state.intact_outgoing();
   }
 }
 

@@ -263,7 +263,7 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (std::string cause = settings_obstacle(node.context); !cause.empty()) {
     return cause;
   }
-  if (std::string cause = fork_obstacle(node.context, node.directory, node.logs); !cause.empty()) {
+  if (std::string cause = fork_obstacle(node.context, node.logs); !cause.empty()) {
     return cause;
   }
   if (has_become_unreachable(node)) {
@@ -324,6 +324,7 @@ Routing routing_of(const Node& node) {
                        node.directory.is_on() && node.logs.are_up_to_date(),
       .has_member_list = node.context.members.list().exists(),
       .is_outvoted = has_outvoted_settings(node.context),
+      .histories_given_up = node.context.members.histories_given_up(),
       .clock_correction_ms =
           node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs,
       .clock_anchor_ms = node.context.clock.anchor_ms()};

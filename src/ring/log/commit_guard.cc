@@ -46,7 +46,7 @@ void CommitGuard::lead(Sequence confirmed, Sequence stable) {
     note_committed(confirmed);
   }
   // A member that has stored an entry of this term has compared its own with this history.
-  if (hard_state.lineage.contains({hard_state.term, stable})) {
+  if (hard_state.lineage.contains({hard_state.term, stable}) && !context_.keeps_history) {
     own->history.keep_latest(kHistoryTermsMin);
   }
 }

@@ -30,6 +30,7 @@ struct Context {
   base::SteadyTime now{};
   const Stamp ballot{};  // Identifies the log.
   bool is_stopping = false;
+  bool keeps_history = false;  // See Replica::set_keeps_history().
   bool may_lead = true;
   Trust trust = Trust::Full;
   bool is_closed = false;  // The range has changed, so the leader takes no new requests.

@@ -56,6 +56,8 @@ class Replica {
   void set_trust(Trust trust) noexcept { context_.trust = trust; }
   /// With true, the replica saves each committed position at once.
   void set_stopping(bool is_stopping) noexcept { context_.is_stopping = is_stopping; }
+  /// With true, a leader forgets no term, because a previous owner has yet to compare its history.
+  void set_keeps_history(bool keeps_history) noexcept { context_.keeps_history = keeps_history; }
   /// Makes the replica remember its history and its committed position from now on.
   void guard_commits() { guard_.enable(); }
   /// Returns the leader whose history lacks an entry that this replica knows to be committed, or 0.

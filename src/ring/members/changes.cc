@@ -22,6 +22,10 @@ std::string holder_of(const MemberList& list, const Change& change) {
   return listed != nullptr && displaces ? listed->address : std::string();
 }
 
+bool has_never_been_member(const Hello& hello) {
+  return hello.held_address.empty() && hello.trace && !hello.trace->has_data;
+}
+
 }  // namespace
 
 base::Result<void> Changes::request(const Change& change) {
@@ -213,6 +217,15 @@ bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
 MemberList Changes::successor(std::span<const Change> changes) const {
   const MemberList& list = context_.list();
   MemberList next = apply(list, changes, context_.host.next_stamp(list.version.stamp));
+  // A newcomer keeps its incarnation, which then shows that it has lost no vote since it joined.
+  for (ListedMember& member : next.members) {
+    const Contact* const contact =
+        list.find(member.id) == nullptr ? contacts_.find_at(member.id, member.address) : nullptr;
+    const Hello* const answer = contact == nullptr ? nullptr : contact->present_answer();
+    if (answer != nullptr && has_never_been_member(*answer)) {
+      member.incarnation = answer->incarnation;
+    }
+  }
   // The list outranks any that an abandoned datacenter decides, because its members may be alive.
   const auto is_abandoned = [this](const ListedMember& member) {
     return !member.has_left() && context_.host.is_abandoned(member.entry.datacenter);

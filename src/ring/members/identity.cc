@@ -73,9 +73,11 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
     return true;
   }
   stored_incarnation_ = is_first ? stored->incarnation : stored_incarnation_;
-  // A store that opens again may hold an older list than this process has learned meanwhile.
-  const bool is_later =
-      context_.ring_id() == 0 ? is_first : theirs.list.version > state.list.version;
+  // A store that opens again may hold an older list than this process has learned meanwhile. It
+  // holds a later one only if it has run elsewhere, so the process keeps its own in both cases.
+  const bool is_later = context_.ring_id() == 0 ? is_first
+                                                : (is_first || !state.list.exists()) &&
+                                                      theirs.list.version > state.list.version;
   if (is_later || (is_first && theirs.list.version == state.list.version)) {
     state = theirs;
     // A store that may have lost writes may have lost an accepted list too.
@@ -179,7 +181,8 @@ const MemberList* Identity::find_better_list() const {
     // A ring whose nodes have all changed their names has an id, but no list yet.
     const bool offers_only_id = contact.answer() != nullptr && !contact.answer()->list.exists();
     const MemberList& list = offers_only_id ? contact.answer()->list : contact.offered();
-    if (list.version <= (best == nullptr ? own : *best).version) {
+    if (list.version <= (best == nullptr ? own : *best).version ||
+        (contact.answer() != nullptr && traces_.awaits_witness(*contact.answer()))) {
       continue;
     }
     if (context_.ring_id() == 0) {
@@ -199,19 +202,23 @@ const MemberList* Identity::find_better_list() const {
 }
 
 /// Notes whether the members reach another process under this node's name, since two hosts must not
-/// vote as one member. The result stands while no member answers.
+/// vote as one member. The result stands while no member reaches either process, unless the marks
+/// show that the other one has used this store, and so was only its last process.
 void Identity::review_displacement() {
   const std::uint32_t own = context_.host.next_stamp({}).origin;
+  bool is_other_seen = false;
   for (const auto& [link, contact] : contacts_.all()) {
     const Hello* const answer = contact.present_answer();
-    if (answer != nullptr && answer->list.version == context_.list().version &&
-        answer->seen_process != 0) {
-      is_displaced_ = answer->seen_process != own;
-      if (!is_displaced_) {
-        return;
-      }
+    if (answer == nullptr || answer->list.version != context_.list().version) {
+      continue;
     }
+    if (answer->seen_process == own) {
+      is_displaced_ = false;
+      return;
+    }
+    is_other_seen = is_other_seen || answer->seen_process != 0;
   }
+  is_displaced_ = is_other_seen || (is_displaced_ && !traces_.is_last_seen_store());
 }
 
 /// Notes whether a ring counts this node as its member, while the node began empty and reaches no
@@ -354,7 +361,8 @@ bool Identity::trusts(const Contact& contact) const {
   if (!compares_ids) {
     return true;
   }
-  if (answer.is_excluded() || !may_follow || traces_.refuses(answer)) {
+  if (answer.is_excluded() || !may_follow || traces_.refuses(answer) ||
+      traces_.awaits_witness(answer)) {
     return false;
   }
   if (own == 0 || answer.ring_id() == 0) {
@@ -377,8 +385,9 @@ bool Identity::admits(const Claim& claim) const {
     return true;
   }
   const Hello* const hello = find_hello(contacts_, claim);
-  if (context_.is_excluded() || claim.node == context_.self ||
-      (hello != nullptr && traces_.refuses(*hello))) {
+  const bool may_be_forked =
+      hello != nullptr && (traces_.refuses(*hello) || traces_.awaits_witness(*hello));
+  if (context_.is_excluded() || claim.node == context_.self || may_be_forked) {
     return false;
   }
   const RingId own = context_.ring_id();

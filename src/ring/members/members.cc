@@ -440,6 +440,7 @@ void Members::on_answer(NodeId link, std::uint64_t connection, HelloResult resul
     contacts_.on_reply(*contact, *result.hello);
     context_.facts = context_.host.facts();
     note_trace(*result.hello);
+    identity_.review();  // The answer may show a rollback only because another host is the member.
   } else if (result.is_refused) {
     contact->on_hello_refused();
   } else {
@@ -494,9 +495,11 @@ Directory Members::make_directory() const {
 }
 
 void Members::tick() {
-  // The peers count this node as a supporter only while it has data.
+  // The peers count this node as a supporter only while it has data, and as a witness only of the
+  // decisions that it has announced.
   const LocalFacts facts = context_.host.facts();
-  if (facts.profile != context_.facts.profile || facts.has_data != context_.facts.has_data) {
+  if (facts.profile != context_.facts.profile || facts.has_data != context_.facts.has_data ||
+      facts.decisions != context_.facts.decisions) {
     touch();
   }
   contacts_.forget_callers_before(context_.environment.now() -

@@ -93,6 +93,8 @@ class Members {
   void on_mark(NodeId member, const Mark& mark);
   /// Makes the members whose stores have another history take this node's.
   void choose_own_history();
+  /// Counts how often an operator's choice has made this process empty its store.
+  std::uint32_t histories_given_up() const noexcept { return histories_given_up_; }
 
  private:
   void touch();
@@ -129,7 +131,8 @@ class Members {
   std::optional<Hello> chosen_;    // From a member to whose history this node must yield.
   std::set<std::string> noticed_;  // The texts of the last tick(),
   std::set<std::string> logged_;   // and those of them that are in the log.
-  bool is_at_rest_ = false;        // step() has nothing to do until the next event.
+  std::uint32_t histories_given_up_ = 0;
+  bool is_at_rest_ = false;  // step() has nothing to do until the next event.
 };
 
 }  // namespace kvferry::convergence::members

@@ -63,6 +63,7 @@ void Members::give_up_history(const Hello& chosen) {
   // With the chosen marks, the node refuses the members of its old history that have yet to yield.
   traces_.set_seen(chosen.trace.value_or(HelloTrace()).chosen_marks);
   context_.host.empty_store();
+  ++histories_given_up_;
 }
 
 void Members::choose_own_history() {

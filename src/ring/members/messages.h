@@ -37,14 +37,27 @@ enum class Role : std::uint8_t {
   Foreign,      // Its store belongs to another ring than its seeds do.
 };
 
+/// The last flush and the last failover of which a node knows.
+struct Decisions {
+  Stamp epoch{};
+  std::uint32_t failovers = 0;  // These are the generation and the stamp of the Ordering.
+  Stamp failover_stamp{};
+  bool is_failover_forced = false;
+
+  static auto fields(auto& self) {
+    return std::tie(self.epoch, self.failovers, self.failover_stamp, self.is_failover_forced);
+  }
+  friend bool operator==(const Decisions&, const Decisions&) = default;
+};
+
 /// What the receiver needs to tell whether the two stores have one history; see traces.h.
 struct HelloTrace {
   bool has_data = false;   // The sender votes for some keys.
   bool is_intact = false;  // Its store owes the marks of its incarnation, and of any later one.
   bool is_outvoted = false;
-  std::vector<Stamp> earlier{};       // The last mark of each earlier process on it, oldest first.
-  std::uint32_t forced_failover = 0;  // Its generation, if the last failover was forced.
-  Mark seen{};                        // The last one of the receiver's store.
+  std::vector<Stamp> earlier{};  // The last mark of each earlier process on it, oldest first.
+  Decisions decisions{};
+  Mark seen{};  // The last one of the receiver's store.
 
   // The rest is set only while the two are in dispute.
   bool has_evidence = false;  // The sender has found the dispute itself.
@@ -57,9 +70,9 @@ struct HelloTrace {
   std::vector<PeerMark> chosen_marks{};
 
   static auto fields(auto& self) {
-    return std::tie(self.has_data, self.is_intact, self.is_outvoted, self.earlier,
-                    self.forced_failover, self.seen, self.has_evidence, self.supporters,
-                    self.majority, self.is_chosen, self.chosen_marks);
+    return std::tie(self.has_data, self.is_intact, self.is_outvoted, self.earlier, self.decisions,
+                    self.seen, self.has_evidence, self.supporters, self.majority, self.is_chosen,
+                    self.chosen_marks);
   }
 };
 

@@ -35,6 +35,16 @@ constexpr std::string_view kReplacedText =
     "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
     "place back, stop its successor and run `kvferry ring join` on it";
 
+/// Only a majority can tell that the other node is the wrong one.
+std::string lone_decision_text(bool has_majority) {
+  return fmt::format(
+      "has a list of members, a flush or a failover that other members lack, so this node takes "
+      "nothing from it; if that lasts, {}",
+      has_majority
+          ? "stop that node, give it an empty store and start it again"
+          : "check that the members reach each other, and follow their `kvferry ring status`");
+}
+
 /// Falls back on the name with which the node has answered. Either argument may be null.
 std::string name_in_notice(const RosterEntry* entry, const Hello* answer) {
   if (entry != nullptr) {
@@ -138,6 +148,9 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   }
   if (answer->role == Role::Replaced) {
     return there(Kind::Replaced, kReplacedText);
+  }
+  if (traces_.is_contradicted(*answer)) {
+    return there(Kind::ForeignStore, lone_decision_text(context_.facts.has_data));
   }
   return std::nullopt;
 }

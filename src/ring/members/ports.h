@@ -32,8 +32,7 @@ struct LocalFacts {
   bool has_records = false;
   Profile profile{};      // Without the fields that this module knows itself.
   bool has_data = false;  // As in HelloTrace.
-  std::uint32_t failovers = 0;
-  bool is_failover_forced = false;
+  Decisions decisions{};
 };
 
 struct HelloResult {

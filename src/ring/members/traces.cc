@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 namespace kvferry::convergence::members {
@@ -29,6 +30,34 @@ Mark find_mark(const MemberList& list, const std::map<NodeId, Mark>& marks, Node
   const bool is_valid =
       listed != nullptr && seen != marks.end() && seen->second.incarnation >= listed->incarnation;
   return is_valid ? seen->second : Mark();
+}
+
+/// Whether a node with `other` would give its logs up for the failover of `one`. It does so after a
+/// forced failover, and after any that it has missed, because that may have been forced.
+bool has_overriding_failover(const Decisions& one, const Decisions& other) {
+  const bool is_later =
+      std::tie(one.failovers, one.failover_stamp) > std::tie(other.failovers, other.failover_stamp);
+  return is_later && (one.is_failover_forced || one.failovers > other.failovers + 1);
+}
+
+/// Whether a node with `list` and `decisions` would follow the sender in some decision. Only a
+/// member with data passes a flush on.
+bool is_ahead_of(const Hello& hello, const ListVersion& list, const Decisions& decisions) {
+  const HelloTrace& trace = trace_of(hello);
+  return hello.list.version > list || has_overriding_failover(trace.decisions, decisions) ||
+         (trace.has_data && trace.decisions.epoch > decisions.epoch);
+}
+
+bool is_ahead_of(const Hello& hello, const Hello& other) {
+  return is_ahead_of(hello, other.list.version, trace_of(other).decisions);
+}
+
+/// Returns the present answer of another node of the sender's ring, unless that node is kept out.
+const Hello* find_comparable_answer(const Contact& contact, const Hello& hello) {
+  const Hello* const other = contact.present_answer();
+  const bool is_comparable = other != nullptr && other->trace && !other->is_excluded() &&
+                             other->ring_id() == hello.ring_id();
+  return is_comparable && contact.node != id_of(hello.entry) ? other : nullptr;
 }
 
 }  // namespace
@@ -159,14 +188,90 @@ bool Traces::has_gone_another_way(const Hello& hello) const {
 
 bool Traces::has_new_force(const Hello& hello) const {
   return hello.list.version.forced > context_.list().version.forced ||
-         trace_of(hello).forced_failover > context_.facts.failovers;
+         has_overriding_failover(trace_of(hello).decisions, context_.facts.decisions);
 }
 
-/// Whether the sender has a forced list or failover that this node lacks, and has lost a state
-/// that this node has seen. A copy of its store may then have made that decision alone, in a drill.
+/// Whether the sender has a forced list or failover that this node lacks, and has lost its data
+/// or a state that this node has seen. A copy of its store may then have made that decision alone,
+/// in a drill.
 bool Traces::is_unproven_force(const Hello& hello) const {
-  return has_new_force(hello) &&
-         search(seen_of(hello).stamp, hello.process(), trace_of(hello).earlier) != Finding::Has;
+  const bool is_unmarked = trace_of(hello).has_data && seen_of(hello).stamp.is_zero();
+  return has_new_force(hello) && !has_shown_mark(hello) && !is_unmarked;
+}
+
+bool Traces::has_shown_mark(const Hello& hello) const {
+  const Stamp mark = seen_of(hello).stamp;
+  return !mark.is_zero() && search(mark, hello.process(), trace_of(hello).earlier) == Finding::Has;
+}
+
+/// A node that is new or was emptied has no marks, so it finds no dispute. It would take a drill's
+/// decisions, and pass them on to the members that refuse the drill's store.
+bool Traces::has_lone_decision(const Hello& hello) const {
+  const HelloTrace& trace = trace_of(hello);
+  const bool is_of_this_ring = context_.ring_id() == 0 || hello.ring_id() == context_.ring_id();
+  if (!hello.trace || !hello.list.exists() || !is_of_this_ring ||
+      !is_ahead_of(hello, context_.list().version, context_.facts.decisions)) {
+    return false;
+  }
+  // A store that only one process has used has not run elsewhere.
+  const bool is_original = trace.has_data && trace.earlier.empty();
+  const bool has_own_vote = context_.state.accepted.version == hello.list.version;
+  if (is_original || has_own_vote || has_shown_mark(hello) ||
+      !context_.settings.has(Safeguard::StoreMarks)) {
+    return false;
+  }
+  return std::ranges::none_of(contacts_.all(), [&](const auto& one) {
+    const Hello* const other = find_comparable_answer(one.second, hello);
+    if (other == nullptr || is_ahead_of(hello, *other) || refuses(*other)) {
+      return false;
+    }
+    // A sender without data may have the decision from the other one, so the two count as one.
+    return has_shown_mark(*other) || (trace.has_data && trace_of(*other).has_data);
+  });
+}
+
+/// A node with data objects only as part of a majority, which no real decision can have bypassed
+/// without force. Otherwise two members that were away could shut out the one that was not.
+bool Traces::is_contradicted(const Hello& hello) const {
+  if (!has_lone_decision(hello)) {
+    return false;
+  }
+  const auto objectors = std::ranges::count_if(contacts_.all(), [&](const auto& one) {
+    const Hello* const other = find_comparable_answer(one.second, hello);
+    if (other == nullptr || one.first != one.second.node || !trace_of(*other).has_data) {
+      return false;
+    }
+    return is_ahead_of(hello, *other) && !(context_.facts.has_data && refuses(*other));
+  });
+  return objectors > 0 && (!context_.facts.has_data || objectors + 1 >= majority_);
+}
+
+bool Traces::awaits_witness(const Hello& hello) const {
+  return is_contradicted(hello) ||
+         (!context_.facts.is_overdue && has_lone_decision(hello) && awaits_answers());
+}
+
+bool Traces::awaits_answers() const {
+  return std::ranges::any_of(contacts_.all(), [](const auto& one) {
+    return one.first == one.second.node && one.second.is_pending();
+  });
+}
+
+bool Traces::is_last_seen_store() const {
+  bool is_seen = false;
+  for (const auto& [link, contact] : contacts_.all()) {
+    const Stamp mark =
+        contact.answer() == nullptr ? Stamp() : trace_of(*contact.answer()).seen.stamp;
+    if (search(mark, process_, earlier_) != Finding::Has) {
+      return false;
+    }
+    is_seen = is_seen || !mark.is_zero();
+  }
+  return is_seen;
+}
+
+bool Traces::knows_of_outvoted_member() const {
+  return std::ranges::any_of(find_hellos(), &Hello::is_outvoted);
 }
 
 bool Traces::objects_to(const Hello& hello) const {
@@ -249,18 +354,22 @@ void Traces::count_supporters(const std::vector<const Hello*>& hellos) {
   }
 }
 
-/// A forced decision holds if a second member has it, or if this node has no majority without it.
-/// One that a majority has refused stays so while a member of that majority restarts.
-void Traces::review_forces(const std::vector<const Hello*>& hellos, bool awaits_answers) {
-  const auto is_forcing = [this](const Hello* hello) { return is_unproven_force(*hello); };
-  const auto has_force = [this](const Hello* hello) { return has_new_force(*hello); };
-  refuses_lone_force_ = std::ranges::any_of(hellos, is_forcing) &&
-                        std::ranges::count_if(hellos, has_force) == 1 &&
-                        context_.settings.has(Safeguard::LoneForce);
+/// A forced decision holds if a member with its marks has it, if two members with data have it, or
+/// if this node has no majority without it. A member that has lost its data may have it from a
+/// drill. One that a majority has refused stays so while a member of that majority restarts.
+void Traces::review_forces(const std::vector<const Hello*>& hellos) {
+  std::vector<const Hello*> holders = hellos;
+  std::erase_if(holders, [this](const Hello* hello) { return !has_new_force(*hello); });
+  const auto is_unproven = [this](const Hello* hello) { return is_unproven_force(*hello); };
+  const auto has_data = [](const Hello* hello) { return trace_of(*hello).has_data; };
+  const bool lacks_witness =
+      std::ranges::all_of(holders, is_unproven) && std::ranges::count_if(holders, has_data) <= 1;
+  refuses_lone_force_ =
+      !holders.empty() && lacks_witness && context_.settings.has(Safeguard::LoneForce);
   count_supporters(hellos);
   has_outvoted_force_ =
       refuses_lone_force_ && (has_outvoted_force_ || supporters_.size() >= majority_);
-  if (refuses_lone_force_ && !has_outvoted_force_ && !awaits_answers) {
+  if (refuses_lone_force_ && !has_outvoted_force_ && !awaits_answers()) {
     refuses_lone_force_ = false;
     count_supporters(hellos);
   }
@@ -276,10 +385,7 @@ void Traces::review() {
   const auto members = std::ranges::count(context_.list().members, false, &ListedMember::has_left);
   majority_ = static_cast<std::uint32_t>(members / 2) + 1;
   const std::vector<const Hello*> hellos = find_hellos();
-  const bool awaits_answers = std::ranges::any_of(contacts_.all(), [](const auto& one) {
-    return one.first == one.second.node && one.second.is_pending();
-  });
-  review_forces(hellos, awaits_answers);
+  review_forces(hellos);
   for (const Hello* const hello : hellos) {
     if (refuses(*hello)) {
       const HelloTrace& theirs = trace_of(*hello);
@@ -294,7 +400,7 @@ void Traces::review() {
   is_outvoted_ = is_outvoted_ && !chosen_until_;
   review_rollback(hellos);
   review_recovery(hellos);
-  is_accepted_ = is_accepted_ || (context_.list().exists() && process_ != 0 && !awaits_answers &&
+  is_accepted_ = is_accepted_ || (context_.list().exists() && process_ != 0 && !awaits_answers() &&
                                   supporters_.size() >= majority_);
 }
 
@@ -327,18 +433,17 @@ void Traces::review_rollback(const std::vector<const Hello*>& hellos) {
 
 void Traces::extend(Hello& hello, NodeId receiver, const Hello* theirs) const {
   const LocalFacts& facts = context_.facts;
-  HelloTrace& trace = hello.trace.emplace(
-      HelloTrace{.has_data = facts.has_data,
-                 .is_intact = is_intact(),
-                 .is_outvoted = is_outvoted_,
-                 .earlier = earlier_,
-                 .forced_failover = facts.is_failover_forced ? facts.failovers : 0});
+  HelloTrace& trace = hello.trace.emplace(HelloTrace{.has_data = facts.has_data,
+                                                     .is_intact = is_intact(),
+                                                     .is_outvoted = is_outvoted_,
+                                                     .earlier = earlier_,
+                                                     .decisions = facts.decisions});
   // A receiver that has not read its store yet needs the mark as soon as it has.
   const bool knows_host = theirs != nullptr && !theirs->held_address.empty();
   const Mark seen = knows_host ? seen_of(*theirs) : find_mark(context_.list(), seen_, receiver);
   // The marks of the receiver's own process change often and prove nothing, so they are no news.
   trace.seen = theirs != nullptr && seen.stamp.origin == theirs->process() ? Mark() : seen;
-  if (theirs == nullptr || !disputes(*theirs)) {
+  if (theirs == nullptr || !(disputes(*theirs) || theirs->is_outvoted())) {
     return;
   }
   trace.has_evidence = has_evidence(*theirs);
@@ -374,10 +479,17 @@ void Traces::choose() {
       context_.environment.now() + (context_.settings.status_interval * kChoiceIntervalsMax);
 }
 
-/// A node that was chosen itself stays, so that two commands cannot empty every store.
+/// A node that was chosen itself stays, so that two commands cannot empty every store. An outvoted
+/// one also yields to a supporter of its rivals, which may lack the marks to be a rival itself.
 bool Traces::must_yield_to(const Hello& hello) const {
-  return trace_of(hello).is_chosen && !hello.list.members.empty() && !chosen_until_ &&
-         hello.receiver == context_.self && refuses(hello);
+  if (!trace_of(hello).is_chosen || hello.list.members.empty() || chosen_until_ ||
+      hello.receiver != context_.self) {
+    return false;
+  }
+  const auto is_supported = [&](const Hello* rival) {
+    return std::ranges::count(trace_of(*rival).supporters, hello.process()) != 0 && refuses(*rival);
+  };
+  return refuses(hello) || (is_outvoted_ && std::ranges::any_of(find_hellos(), is_supported));
 }
 
 }  // namespace kvferry::convergence::members

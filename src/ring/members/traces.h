@@ -53,8 +53,18 @@ class Traces {
 
   /// Whether this node must take nothing from the sender.
   bool refuses(const Hello& hello) const;
+  /// Whether the sender alone has a list, a flush or a forced failover, no mark shows that its
+  /// store is of this history, and enough other members answer without that decision.
+  bool is_contradicted(const Hello& hello) const;
+  /// Whether this node must take nothing from the sender until a second member has its decisions.
+  /// Unlike a dispute, that needs no operator, because the others may only be late.
+  bool awaits_witness(const Hello& hello) const;
+  /// Whether this store has the last mark that each member has seen of it, and one has seen a mark.
+  bool is_last_seen_store() const;
   /// Whether a majority goes on without this node.
   bool is_outvoted() const noexcept { return is_outvoted_; }
+  /// Whether some member reports that a majority goes on without it.
+  bool knows_of_outvoted_member() const;
   /// The members that this node refuses.
   const std::set<NodeId>& rivals() const noexcept { return rivals_; }
   /// Returns true once if the store was put back, so that the node must recover like one that has
@@ -73,7 +83,7 @@ class Traces {
   /// How a store relates to a mark that a peer has seen of it.
   enum class Finding : std::uint8_t {
     Has,     // Or nothing is proven.
-    Behind,  // It is a snapshot of its last process, which is certain whoever has seen the mark.
+    Behind,  // The store is a snapshot of its last process. One peer's mark proves that.
     Lacks,   // It was put back, or the peer has seen a copy of it.
   };
 
@@ -88,13 +98,16 @@ class Traces {
   bool has_gone_another_way(const Hello& hello) const;
   bool has_new_force(const Hello& hello) const;
   bool is_unproven_force(const Hello& hello) const;
+  bool has_shown_mark(const Hello& hello) const;
+  bool has_lone_decision(const Hello& hello) const;
+  bool awaits_answers() const;
   bool objects_to(const Hello& hello) const;
   bool has_evidence(const Hello& hello) const;
   bool disputes(const Hello& hello) const;
   bool has_enough_racks() const;
   std::vector<const Hello*> find_hellos() const;
   void count_supporters(const std::vector<const Hello*>& hellos);
-  void review_forces(const std::vector<const Hello*>& hellos, bool awaits_answers);
+  void review_forces(const std::vector<const Hello*>& hellos);
   void review_recovery(const std::vector<const Hello*>& hellos);
   void review_rollback(const std::vector<const Hello*>& hellos);
 

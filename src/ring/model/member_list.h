@@ -48,7 +48,7 @@ struct ListedMember {
   RosterEntry entry{};
   std::string address{};                        // The member is the process that answers here.
   std::vector<std::string> former_addresses{};  // Those of the hosts that were replaced.
-  /// The member's incarnation when the ring got its id, or the time of its last replacement. An
+  /// The member's incarnation when it was first listed, or the time of its last replacement. An
   /// older incarnation belongs to another host.
   Stamp incarnation{};
   /// It was removed without `--force`, so it may have writes that the ring must not go without.
@@ -86,6 +86,12 @@ struct MemberList {
   /// Returns null if the node is not a member now.
   const ListedMember* find_present(NodeId id) const;
   std::vector<RosterEntry> entries() const;
+  /// Whether the node was added to a running ring, and had that incarnation already.
+  bool has_joined_with(NodeId id, const Stamp& incarnation) const {
+    const ListedMember* const member = find_present(id);
+    return member != nullptr && !member->entry.joined.is_zero() &&
+           member->incarnation == incarnation;
+  }
 
   static auto fields(auto& self) { return std::tie(self.version, self.members); }
   friend bool operator==(const MemberList&, const MemberList&) = default;

@@ -51,8 +51,14 @@ struct RangeTail {
   std::uint64_t shape = 0;
   std::string history{};  // An encoded log::History of the announced log, or empty.
   NodeId rival = 0;       // That node's replica has another history than the sender's.
+  /// An operator has chosen the history of the sender, which is no voter. That voter should found a
+  /// log from it, unless it has made a later promise than this one, so that it acts only once.
+  NodeId founder = 0;
+  Stamp founders_promise{};
 
-  static auto fields(auto& self) { return std::tie(self.shape, self.history, self.rival); }
+  static auto fields(auto& self) {
+    return std::tie(self.shape, self.history, self.rival, self.founder, self.founders_promise);
+  }
 };
 
 /// The fields that protocol 4 adds to a Status.
@@ -64,10 +70,11 @@ struct StatusTail {
   Doubt doubt{};
   std::vector<NodeId> bypassers{};  // As in DoubtState.
   bool knows_of_bypass = false;     // The sender's process has found itself among some bypassers.
+  PlaceSet intact_outgoing{};       // As LocalState::intact_outgoing().
 
   static auto fields(auto& self) {
     return std::tie(self.needs_purge, self.saved_synced, self.mark, self.ranges, self.doubt,
-                    self.bypassers, self.knows_of_bypass);
+                    self.bypassers, self.knows_of_bypass, self.intact_outgoing);
   }
 };
 
@@ -444,10 +451,12 @@ struct SurveyReply {
   std::optional<bool> is_refilled{};
   /// Only in protocol 4: the positions are right, but values may be wrong or unreadable.
   std::optional<bool> is_unfit_source{};
+  /// Only in protocol 4: the node was added to the ring, and its store has lost nothing since.
+  std::optional<bool> is_newcomer{};
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.promise, self.is_complete, self.is_leader, self.is_busy,
-                    self.replicas, self.is_refilled, self.is_unfit_source);
+                    self.replicas, self.is_refilled, self.is_unfit_source, self.is_newcomer);
   }
 };
 

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "ring/stores/scripts/script_installer.h"
 #include "store/durable/database.h"
 
 namespace kvferry::convergence {
@@ -107,6 +108,13 @@ void EngineRunner::on_routing(const Routing& routing) {
   store_->set_clock_correction(routing.clock_correction_ms);
   ScriptCatalog& catalog = hub_.scripts();
   catalog.is_active = !routing.log_datacenter.empty();
+  if (catalog.histories_given_up != routing.histories_given_up) {
+    catalog.histories_given_up = routing.histories_given_up;
+    catalog.libraries = {};
+    for (ScriptInstaller* const server : catalog.servers) {
+      server->discard_libraries();
+    }
+  }
   if (std::exchange(catalog.may_use_servers, routing.is_store_ready) != routing.is_store_ready) {
     scripts_.review();
   }

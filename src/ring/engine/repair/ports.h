@@ -37,7 +37,8 @@ class LocalLogs {
   virtual bool are_up_to_date() const = 0;
   /// Whether this node leads that log in that term.
   virtual bool leads(const LeaderTerm& term) const = 0;
-  /// Whether the owner is a current replica of the range's log, or the ring has no logs.
+  /// Whether the owner is a current replica of the range's log, and that log has all entries that
+  /// this node knows to be committed. It is true if the ring has no logs.
   virtual bool is_followed_by(NodeId owner, const Range& range) const = 0;
   virtual Role role_of(NodeId owner, const Range& range) const = 0;
   /// Whether repair may install a version that a log has given. Otherwise only its leader supplies

@@ -62,8 +62,45 @@ class RecoveryPlanner {
     if (sources_.size() >= needed) {
       return true;
     }
+    const bool lacks_only_one = !sources_.empty() && sources_.size() + 1 == needed;
+    const std::string earlier_obstacle = plan_.obstacle;
     const bool has_local = add_local_holders(range, sources_.empty());
-    return add_remote(std::span(range.owners).subspan(racks)) && has_local;
+    const bool has_remote = add_remote(std::span(range.owners).subspan(racks));
+    if (lacks_only_one && has_intact_predecessor()) {
+      plan_.obstacle = earlier_obstacle;
+      return true;
+    }
+    return has_local && has_remote;
+  }
+
+  /// Whether the previous owner in this rack counts as one more complete replica, so that a join
+  /// survives the failure of another owner. It has each write that this rack confirmed before the
+  /// join, and a newcomer that has lost nothing since has each later one.
+  bool has_intact_predecessor() const {
+    const MemberList& list = node_.members.list();
+    if (!list.has_joined_with(node_.self(), node_.state.get().incarnation)) {
+      return false;
+    }
+    const RosterEntry& own = node_.roster.own().entry;
+    PlaceSet covered;
+    for (const ListedMember& member : list.members) {
+      const bool is_in_rack =
+          member.entry.datacenter == own.datacenter && member.entry.rack == own.rack;
+      const bool may_have_writes = !member.has_left() || member.was_removed;
+      if (member.id == node_.self() || !is_in_rack || !may_have_writes) {
+        continue;
+      }
+      const NodeStatus* const status = usable(member.id);
+      if (status == nullptr || !status->tail || node_.peers.is_doubted(member.id)) {
+        return false;
+      }
+      const PlaceSet held = status->state.outgoing.intersection(missing_);
+      if (!status->tail->intact_outgoing.contains(held)) {
+        return false;
+      }
+      covered.add(held);
+    }
+    return covered.contains(missing_);
   }
 
   /// With `needs_all`, any member that cannot be asked might be the previous owner.

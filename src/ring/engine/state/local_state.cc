@@ -180,7 +180,10 @@ void LocalState::end_doubt(std::string_view cause) {
 /// apply again.
 void LocalState::load(const NodeState& stored) {
   const Phase phase = state_.phase;
-  const LogPhase log_phase = std::max(state_.log.phase, stored.log.phase);
+  // A store that opens again is in a later phase than this process only if it has run elsewhere.
+  const bool knows_ring = has_loaded_ && phase == Phase::Enforced;
+  const LogPhase log_phase =
+      knows_ring ? state_.log.phase : std::max(state_.log.phase, stored.log.phase);
   const Doubt doubt = state_.doubts.own;
   state_ = stored;
   // The store may have closed before it could save a doubt.
@@ -344,6 +347,7 @@ void LocalState::lose_data(std::string_view reason) {
   NodeState& state = edit();
   state.incarnation = node_.clock.next();
   state.complete = {};
+  intact_outgoing_ = {};
   state.log = {.phase = state.is_solo ? LogPhase::Off : state.log.phase};
   // A snapshot keeps its `synced`, which tells its age when no replica is complete.
   state.synced = state.is_solo ? Stamp{} : state.synced;
@@ -375,6 +379,8 @@ void LocalState::follow_layout(const Layout& layout, const PlaceSet& missed) {
   }
   state.owned = layout.owned();
   state.outgoing = state.outgoing.without(state.owned);
+  intact_outgoing_.add(state.complete.without(missed));
+  intact_outgoing_ = intact_outgoing();
   state.complete = state.complete.intersection(state.owned).without(missed);
 }
 
@@ -400,7 +406,11 @@ void LocalState::review_epoch(NodeId id, const NodeStatus& peer) {
   }
   const bool is_voter = !state_.complete.empty();
   const bool is_peer_voter = !peer.state.complete.empty();
-  if (theirs > epoch_ && (!is_voter || (is_peer_voter && !peer.state.is_solo))) {
+  // A recovering node stays with the voters of its epoch. It would otherwise empty its store for
+  // each status of a peer that does not vote, and again on its way back.
+  const bool is_convincing =
+      is_peer_voter ? !is_voter || !peer.state.is_solo : !is_voter && !host_.has_voter_in(epoch_);
+  if (theirs > epoch_ && is_convincing) {
     enter_epoch(theirs, id);
     return;
   }

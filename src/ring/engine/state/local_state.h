@@ -101,6 +101,9 @@ class LocalState final : public StoreListener {
   /// Empties the store after lose_data(), and forgets its epoch, so that it takes its peers' again.
   void start_empty();
   void follow_layout(const Layout& layout, const PlaceSet& missed);
+  /// The outgoing places that the replica had fully recovered when it gave them up. Only the
+  /// process that has given them up knows that, and only until its store loses data.
+  PlaceSet intact_outgoing() const { return intact_outgoing_.intersection(state_.outgoing); }
   /// Draws the consequences of a member's status for this node's epoch and completeness.
   void review(NodeId id, const NodeStatus& peer);
 
@@ -141,6 +144,7 @@ class LocalState final : public StoreListener {
   members::Members& members_;
   LocalStateHost& host_;
   NodeState state_;
+  PlaceSet intact_outgoing_;
   StoreOpening opening_;
   StoreFigures figures_;
   base::LogThrottle refusal_throttle_;

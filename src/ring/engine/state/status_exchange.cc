@@ -20,7 +20,9 @@ bool is_well_formed(const Status& status) {
                                 (!status.tail || status.tail->doubt.is_well_formed());
   const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
                                 state.outgoing.is_well_formed();
-  return has_valid_time && has_known_states && has_valid_places && is_well_formed(state.roster);
+  const bool has_valid_tail = !status.tail || status.tail->intact_outgoing.is_well_formed();
+  return has_valid_time && has_known_states && has_valid_places && has_valid_tail &&
+         is_well_formed(state.roster);
 }
 
 void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compatibility) {

@@ -111,6 +111,7 @@ class ScriptCatalog {
   std::atomic<bool> forbids_listing{false};  // They refuse FUNCTION LIST.
   /// False until the engine has accepted the store, so that a foreign one keeps its libraries.
   bool may_use_servers = true;
+  std::uint32_t histories_given_up = 0;  // As in Routing.
   LibrarySet libraries;
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 

@@ -102,13 +102,17 @@ void ScriptInstaller::install_libraries(Done done) {
   std::string commands;
   append_command(commands, {"GET", kLibrariesKey});
   link_.session.send(commands.append(kListLibraries));
-  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
-    if (replies.is_lost || !link_.session.is_open() || is_redis_error(replies.all[0])) {
-      finish(false);
-    } else {
-      on_listed(resp::bulk_of(replies.all[0]).value_or(""), replies.all[1], std::move(finish));
-    }
-  });
+  link_.session.expect(
+      2, {},
+      [this, history = catalog_.histories_given_up,
+       finish = std::move(done)](Replies replies) mutable {
+        const bool is_outdated = !link_.session.is_open() || history != catalog_.histories_given_up;
+        if (replies.is_lost || is_outdated || is_redis_error(replies.all[0])) {
+          finish(false);
+        } else {
+          on_listed(resp::bulk_of(replies.all[0]).value_or(""), replies.all[1], std::move(finish));
+        }
+      });
 }
 
 void ScriptInstaller::on_listed(std::string_view stored, std::string_view listing, Done done) {
@@ -161,6 +165,22 @@ void ScriptInstaller::on_listed(std::string_view stored, std::string_view listin
         recorder_.set_libraries(replies.is_lost ? "" : replies.all.back());
         finish(!replies.is_lost && error == replies.all.end());
       });
+}
+
+void ScriptInstaller::discard_libraries() {
+  if (!link_.session.is_open()) {
+    return;
+  }
+  tried_hash_.reset();
+  std::string command;
+  append_command(command, {"FUNCTION", "FLUSH"});
+  link_.session.send(command);
+  link_.session.expect(1, {}, [this](Replies replies) {
+    if (!replies.is_lost && is_redis_error(replies.all[0]) && !catalog_.forbids_listing) {
+      warn("the server answered " + quote_reply(replies.all[0]) +
+           "; delete the libraries of the other history through the ring");
+    }
+  });
 }
 
 void ScriptInstaller::run(std::string_view command, base::Callback<void(std::string_view)> done) {

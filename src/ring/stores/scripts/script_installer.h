@@ -37,6 +37,8 @@ class ScriptInstaller {
   void review(bool is_thorough);
   /// Reports whether the server has all libraries afterwards, possibly before this returns.
   void install_libraries(Done done);
+  /// Deletes the server's libraries, which belong to a history that an operator has given up.
+  void discard_libraries();
   /// Runs a client's FUNCTION command, and records its changes in the catalog. `done` receives the
   /// reply, or "" if the connection has ended.
   void run(std::string_view command, base::Callback<void(std::string_view)> done);

@@ -35,6 +35,16 @@ TEST(LogHistory, ProvesNothingBeforeItsFloorOrAfterItsEnd) {
   EXPECT_FALSE(History().refutes({{kFirstLog, 2}, 20, 5}, kNextLog));
 }
 
+TEST(LogHistory, RefutesNoSpanWithoutEntries) {
+  EXPECT_FALSE(two_terms().refutes({{kFirstLog, 3}, 30, 0}, kFirstLog));
+}
+
+TEST(LogHistory, ACutRemovesTheLaterTerms) {
+  History history = two_terms();
+  history.cut(kFirstLog, {2, 5});
+  EXPECT_TRUE(history.refutes({{kFirstLog, 4}, 40, 6}, kNextLog));
+}
+
 TEST(LogHistory, ALaterLogRefutesWhatItsFounderHasLeftOut) {
   History history = two_terms();
   history.cut(kFirstLog, {4, 7});

@@ -62,6 +62,7 @@ class FakeHost final : public Host, public Environment {
   }
   void reconnect_now(NodeId /*link*/) override {}
   void save(base::Callback<void(bool)> done) override {
+    ++save_count;
     if (done) {
       saves.push_back(std::move(done));
     }
@@ -105,6 +106,7 @@ class FakeHost final : public Host, public Environment {
   std::deque<SentProposal> proposals;
   std::deque<base::Callback<void(bool)>> saves;
   std::set<NodeId> discovered;
+  int save_count = 0;
   bool is_emptied = false;
 
  private:

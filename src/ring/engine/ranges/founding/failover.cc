@@ -130,7 +130,11 @@ void Failover::on_store_opened() {
   // A ring without logs cannot fail over, so only its files can correct a wrong name.
   const bool is_decided =
       state.log.phase != LogPhase::Off && names_datacenter(state.ordering.datacenter);
-  if (other_rules_hash_ != 0 && is_decided && state.ordering.rank() >= ordering().rank()) {
+  // A store that opens again has a later failover than this process only if it has run elsewhere.
+  const bool is_valid = std::exchange(has_read_store_, true)
+                            ? state.ordering.rank() == ordering().rank()
+                            : state.ordering.rank() >= ordering().rank();
+  if (other_rules_hash_ != 0 && is_decided && is_valid) {
     directory_.set_ordering(state.ordering);
     follows_file_ = !ordering().is_commanded && in_file != state.ordering_in_file &&
                     in_file != ordering().datacenter;

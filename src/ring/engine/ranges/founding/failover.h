@@ -80,6 +80,7 @@ class Failover {
   std::optional<base::SteadyTime> known_since_;  // To a majority in each datacenter.
   bool follows_file_ = false;                    // The file has changed, and proposes a failover.
   bool awaits_unordered_ = false;
+  bool has_read_store_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -19,9 +19,6 @@ namespace {
 /// A founder waits this many election timeouts for an election, and again for each voter that is
 /// preferred to it.
 constexpr int kTimeoutsPerTurn = 3;
-/// An operator's `force` outlasts a working leader, or a failed attempt to choose a history, for
-/// this many election timeouts.
-constexpr int kTimeoutsOfForceMax = 10;
 
 bool holds(const NodeStatus& status, const PlaceSet& places) {
   return status.state.owned.overlaps(places) || status.state.outgoing.overlaps(places);
@@ -57,8 +54,8 @@ void Founder::force() {
   retry_at_ = {};
 }
 
-void Founder::choose() {
-  is_chosen_ = true;
+void Founder::choose(NodeId holder) {
+  chosen_ = holder;
   forced_at_ = node_.environment.now();
   retry_at_ = {};
 }
@@ -97,7 +94,7 @@ std::optional<base::Millis> Founder::patience() const {
         node_.peers.status(owner.id)->state.complete.contains(range_.range->places);
     rank += goes_first && !is_forced_ ? 1 : 0;
   }
-  if (is_chosen_) {
+  if (chosen_ != 0) {
     return base::Millis(0);
   }
   if (!led.is_zero() && led >= promise) {
@@ -133,7 +130,7 @@ void Founder::step() {
   // An operator's command must not cover the writes of a leader that goes on serving.
   const bool is_recent = node_.environment.now() - forced_at_ <
                          node_.settings.log.election_timeout * kTimeoutsOfForceMax;
-  is_chosen_ = is_chosen_ && is_recent;
+  chosen_ = is_recent ? chosen_ : 0;
   const std::optional<base::Millis> delay = patience();
   if (!delay) {
     needed_since_.reset();
@@ -177,20 +174,21 @@ std::vector<NodeId> Founder::find_holders() const {
 /// and discard committed entries. After an operator's choice it counts as one that has no data.
 void Founder::set_rivals_aside(SurveyResult& result) {
   rival_ = 0;
-  result.is_chosen = is_chosen_;
-  const auto own = result.replies.find(node_.self());
-  if (own == result.replies.end() || !node_.settings.has(Safeguard::KnownCommits)) {
+  result.is_chosen = result.replies.contains(chosen_);
+  const NodeId holder = result.is_chosen ? chosen_ : node_.self();
+  const auto kept = result.replies.find(holder);
+  if (kept == result.replies.end() || !node_.settings.has(Safeguard::KnownCommits)) {
     return;
   }
   std::vector<NodeId> rivals;
   for (const auto& [id, reply] : result.replies) {
-    if (id != node_.self() && are_forked(own->second.replicas, reply.replicas)) {
+    if (id != holder && are_forked(kept->second.replicas, reply.replicas)) {
       rivals.push_back(id);
     }
   }
   for (const NodeId id : rivals) {
-    rival_ = id;
-    if (is_chosen_) {
+    rival_ = id == node_.self() ? holder : id;
+    if (result.is_chosen) {
       result.replies[id].replicas.clear();
     } else {
       result.replies.erase(id);
@@ -291,7 +289,7 @@ void Founder::on_trial(const SurveyResult& result) {
     }
   }
   const base::SteadyTime now = node_.environment.now();
-  const bool can_elect = !existing.is_zero() && existing >= promise && !is_chosen_;
+  const bool can_elect = !existing.is_zero() && existing >= promise && !result.is_chosen;
   plan_ = plan_founding(result, node_.settings);
   if (is_busy && now - needed_since_.value_or(now) < tuning.election_timeout) {
     retry_after(kAnnounceIntervalMin);
@@ -382,7 +380,7 @@ void Founder::finish() {
               is_forced_ ? log::History() : plan_.history);
   obstacle_.clear();
   rival_ = 0;
-  is_chosen_ = false;
+  chosen_ = 0;
   has_awaited_election_ = false;
   is_forced_ = false;
   retry_after(node_.settings.log.election_timeout);

@@ -28,6 +28,10 @@ class OrderingFence;
 class ProtocolSwitch;
 struct NodeContext;
 
+/// An operator's `force` outlasts a working leader, or a failed attempt to choose a history, for
+/// this many election timeouts.
+inline constexpr int kTimeoutsOfForceMax = 10;
+
 class Founder : public std::enable_shared_from_this<Founder> {
  public:
   struct Collaborators {
@@ -49,8 +53,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
   void step();
   /// Lets the next attempts do without the members that cannot be reached.
   void force();
-  /// Founds a log with this node's history, which the replicas of other histories then follow.
-  void choose();
+  /// Founds a log with the history of `holder`, which the replicas of other histories then follow.
+  void choose(NodeId holder);
   void cancel();
 
   /// Whether an attempt has begun to end the old logs.
@@ -102,8 +106,8 @@ class Founder : public std::enable_shared_from_this<Founder> {
   std::shared_ptr<LogCopy> copy_;
   std::string obstacle_;
   NodeId rival_ = 0;
+  NodeId chosen_ = 0;  // The node whose history an operator has chosen.
   bool is_cancelled_ = false;
-  bool is_chosen_ = false;
   bool is_forced_ = false;
   bool has_awaited_election_ = false;
 };

@@ -143,10 +143,25 @@ class PiecePlanner {
            std::ssize(result_.voters);
   }
 
+  /// Whether an absent voter may have founded a log that none of the others remembers. A newcomer
+  /// has no replica yet, but would remember such a log. Its answer suffices if only one member is
+  /// absent, because two may have had a log of their own before it joined.
+  bool may_have_unknown_log() const {
+    if (find_absent(result_.voters) == 0 || has_witnesses(result_.voters)) {
+      return false;
+    }
+    const auto remembers = [this](NodeId voter) {
+      const auto reply = result_.replies.find(voter);
+      return is_witness(voter) ||
+             (reply != result_.replies.end() && reply->second.is_newcomer.value_or(false));
+    };
+    const auto count = static_cast<std::size_t>(std::ranges::count_if(result_.voters, remembers));
+    return result_.absent.size() > 1 || count < witnesses_of(result_.voters);
+  }
+
   /// Returns a rank that covers all committed entries, if the survey proves one.
   std::optional<Rank> find_best() const {
-    // An absent voter may have founded a log that none of the others remembers.
-    if (find_absent(result_.voters) != 0 && !has_witnesses(result_.voters)) {
+    if (may_have_unknown_log()) {
       return std::nullopt;
     }
     for (const auto& [ballot, config] : std::views::reverse(configs_)) {

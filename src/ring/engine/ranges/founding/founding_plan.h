@@ -38,7 +38,7 @@ struct SurveyResult {
   /// By datacenter, the owners that may be running a log of which no other datacenter knows.
   std::map<std::uint32_t, std::vector<NodeId>> former_voters{};
   std::set<NodeId> abandoned{};  // The entries that only these members have are given up.
-  /// An operator has chosen the founder's history, and the replies show no replica of another.
+  /// An operator has chosen one history, and the replies show no replica of another.
   bool is_chosen = false;
 };
 

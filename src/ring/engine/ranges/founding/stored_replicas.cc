@@ -41,11 +41,22 @@ log::Span committed_at(const LogState& state, const PlaceSet& places) {
   return latest;
 }
 
+/// Whether `later` has joined a log that began without a history after that of `stored`. Every
+/// replica must follow such a log, so a founder must not set it aside and outbid it.
+bool overrules(const StoredReplica& later, const StoredReplica& stored) {
+  const std::optional<log::Provenance> provenance = provenance_of(later);
+  return later.config.ballot > stored.config.ballot && provenance &&
+         !provenance->history.is_known();
+}
+
 bool lack_commit_of(std::span<const StoredReplica> replicas, std::span<const StoredReplica> other) {
   return std::ranges::any_of(replicas, [other](const StoredReplica& stored) {
     const std::optional<log::Provenance> provenance = provenance_of(stored);
-    return provenance &&
-           lacks_commit(provenance->history, stored.config.ballot, stored.places, other);
+    return provenance && std::ranges::any_of(other, [&](const StoredReplica& one) {
+             return !overrules(one, stored) &&
+                    lacks_commit(provenance->history, stored.config.ballot, stored.places,
+                                 {&one, 1});
+           });
   });
 }
 
@@ -142,9 +153,10 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 }
 
 /// A loss of data removes all promises and stored replicas. So a node that still has the founder's
-/// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one.
+/// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one. Nor
+/// can a newcomer whose store has lost nothing since it was added.
 void join_log(LogState& state, NodeId self, StoredReplica stored,
-              std::optional<log::History> history) {
+              std::optional<log::History> history, bool is_newcomer) {
   const LogConfig& config = stored.config;
   // The node has promised to take no part in a log with a lower ballot.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
@@ -156,7 +168,7 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   log::HardState hard_state{.time = config.ballot.time};
   if (has_promised && std::ranges::count(config.heirs, self) != 0) {
     hard_state.standing = log::Standing::Current;
-  } else if (has_promised || is_intact) {
+  } else if (has_promised || is_intact || is_newcomer) {
     hard_state.standing = log::Standing::Copying;
   } else if (std::ranges::count(config.voters, self) == 0) {
     hard_state.standing = log::Standing::Emptied;

@@ -43,7 +43,7 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 /// Replaces the stored replicas at `places`, whose replicas must have ended, by one of the new log.
 /// With the log's `history`, the new replica keeps the committed position of the earlier ones.
 void join_log(LogState& state, NodeId self, StoredReplica stored,
-              std::optional<log::History> history = std::nullopt);
+              std::optional<log::History> history = std::nullopt, bool is_newcomer = false);
 
 /// Declares that the data at `places`, whose replicas must have ended, is about to change.
 /// An exact copy keeps a remembered position, because the data has that position's committed

@@ -80,21 +80,18 @@ std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirecto
   return reports;
 }
 
-std::string fork_obstacle(const NodeContext& node, const LogDirectory& directory,
-                          const RangeLogs& logs) {
-  for (const LogRange& range : directory.layout()->ranges) {
-    for (const Owner& owner : range.members) {
-      if (const NodeId rival = logs.rival_of(owner.id, range)) {
-        return fmt::format(
-            "the range {} has two histories, one on {} and one on {}, as after a volume was put "
-            "back; each may have acknowledged writes that the other lacks, and both keep their "
-            "data. Run `kvferry ring force` on the voter whose history should stay, which discards "
-            "the writes that only the other history has",
-            name_of(range.range->places), node.name(owner.id), node.name(rival));
-      }
-    }
+std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs) {
+  const std::vector<RangeLogs::Dispute> disputes = logs.disputes();
+  if (disputes.empty()) {
+    return {};
   }
-  return {};
+  const RangeLogs::Dispute& first = disputes.front();
+  return fmt::format(
+      "the range {} has two histories, one on {} and one on {}, as after a volume was put "
+      "back; each may have acknowledged writes that the other lacks, and both keep their "
+      "data. Run `kvferry ring force` on the node whose history should stay, which discards "
+      "the writes that only the other history has",
+      name_of(first.range->range->places), node.name(first.node), node.name(first.rival));
 }
 
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,

@@ -19,8 +19,7 @@ struct NodeContext;
 std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirectory& directory,
                                        const RangeLogs& logs);
 /// Names two replicas of a range that have different histories, or is empty.
-std::string fork_obstacle(const NodeContext& node, const LogDirectory& directory,
-                          const RangeLogs& logs);
+std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs);
 /// Explains why the logs could not lose a further member or have not settled, or is empty.
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                          const RangeLogs& logs, const ProtocolSwitch& protocol);

@@ -26,18 +26,15 @@ void remove_slot(NodeContext& node, std::uint64_t slot) {
   });
 }
 
-/// A missing or malformed history proves nothing.
-log::History history_in(const RangeTail* tail) {
-  log::History history;
-  const bool is_sound =
-      tail != nullptr && decode(tail->history, history) && history.is_well_formed();
-  return is_sound ? history : log::History();
+bool is_newcomer(const NodeContext& node) {
+  return node.members.list().has_joined_with(node.self(), node.state.get().incarnation);
 }
 
 /// Removes what a release without protocol 4 cannot read.
 void remove_tail(SurveyReply& reply) {
   reply.is_refilled.reset();
   reply.is_unfit_source.reset();
+  reply.is_newcomer.reset();
   for (StoredReplica& stored : reply.replicas) {
     log::HardState hard_state = parse_hard_state(stored.hard_state);
     hard_state.provenance.reset();
@@ -116,6 +113,7 @@ void RangeLogs::follow_changes() {
     for (const auto& [shape, founder] : std::exchange(founders_, {})) {
       founder->cancel();
     }
+    may_be_handed_over_ = true;
     for (const auto& [ballot, replica] : replicas_) {
       replica->log().set_closed(layout()->find(replica->config().shape) == nullptr);
     }
@@ -135,6 +133,9 @@ void RangeLogs::step() {
     start_replicas();
     for (const LogRange& range : layout()->ranges) {
       if (!range.range->is_own) {
+        if (const NodeId rival = find_rival_successor(range)) {
+          rivals[range.shape] = rival;
+        }
         continue;
       }
       const NodeId refused = join_announced(range);
@@ -163,6 +164,7 @@ void RangeLogs::tick() {
     if (directory_.guards_commits(replica->config())) {
       replica->log().guard_commits();
     }
+    replica->log().set_keeps_history(may_be_handed_over_);
     replica->review();
   }
   for (const auto& [shape, founder] : founders_) {
@@ -274,38 +276,9 @@ void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::
     is_refilled_ = false;
     join_log(edit(), node_.self(),
              {.config = config, .places = places, .slot = node_.environment.random() | 1U},
-             directory_.guards_commits(config) ? std::optional(history) : std::nullopt);
+             directory_.guards_commits(config) ? std::optional(history) : std::nullopt,
+             is_newcomer(node_));
   }
-}
-
-/// A replica that joins a log replaces its data by that of the log's leader.
-bool RangeLogs::would_discard_commit(const LogRange& range, const LogConfig& config,
-                                     const log::History& history) const {
-  const PlaceSet& places = range.range->places;
-  return node_.settings.has(Safeguard::KnownCommits) &&
-         lacks_commit(history, config.ballot, places, replicas_at(places));
-}
-
-NodeId RangeLogs::join_announced(const LogRange& range) {
-  const LogConfig* latest = nullptr;
-  NodeId announcer = 0;
-  for (const Owner& owner : std::span(range.range->owners).subspan(1)) {
-    const RangeStatus* const status = directory_.status_of(owner.id, range);
-    if (status != nullptr && status->config.voters == range.voters &&
-        (latest == nullptr || status->config.ballot > latest->ballot)) {
-      latest = &status->config;
-      announcer = owner.id;
-    }
-  }
-  if (latest == nullptr || !may_join(state(), *latest, range.range->places)) {
-    return 0;
-  }
-  const log::History history = history_in(directory_.tail_of(announcer, range));
-  if (would_discard_commit(range, *latest, history)) {
-    return announcer;
-  }
-  join(range, *latest, history);
-  return 0;
 }
 
 void RangeLogs::join_founded(const LogRange& range, const LogConfig& config,
@@ -425,7 +398,8 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
                     .is_busy = request.ring_hash != layout()->hash,
                     .replicas = replicas_at(request.places),
                     .is_refilled = is_refilled_,
-                    .is_unfit_source = node_.state.is_unfit_source()};
+                    .is_unfit_source = node_.state.is_unfit_source(),
+                    .is_newcomer = is_newcomer(node_)};
   for (const StoredReplica& stored : reply.replicas) {
     reply.is_complete = reply.is_complete && !is_remembered(stored);
     const RangeReplica* const replica = find(stored.config.ballot);
@@ -544,8 +518,10 @@ bool RangeLogs::is_followed_by(NodeId owner, const Range& range) const {
   if (!has_logs()) {
     return true;
   }
-  const RangeStatus* const status = directory_.status_of(owner, layout()->ranges[range.index]);
-  return status != nullptr && status->is_current && status->leader != 0;
+  const LogRange& logged = layout()->ranges[range.index];
+  const RangeStatus* const status = directory_.status_of(owner, logged);
+  return status != nullptr && status->is_current && status->leader != 0 &&
+         !rivals_.contains(logged.shape);
 }
 
 LocalLogs::Role RangeLogs::role_of(NodeId owner, const Range& range) const {

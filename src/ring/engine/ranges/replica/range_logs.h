@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "ring/engine/ranges/founding/founder.h"
@@ -24,6 +25,13 @@ struct NodeContext;
 
 class RangeLogs final : public ReplicaSide, public LocalLogs {
  public:
+  /// The replicas of two nodes have different histories of the range.
+  struct Dispute {
+    const LogRange* range = nullptr;
+    NodeId node = 0;
+    NodeId rival = 0;
+  };
+
   RangeLogs(NodeContext& node, LogDirectory& directory, const Founder::Collaborators& for_founders,
             const RangeReplica::Collaborators& for_replicas);
   virtual ~RangeLogs() = default;
@@ -43,9 +51,11 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
   /// See Founder::force().
   void force();
-  /// Keeps this node's history in each range of which it has one of two, and may found a log.
-  /// Returns whether there is such a range.
+  /// Keeps this node's history in each range of which it has one of two. Returns whether there is
+  /// such a range.
   bool choose();
+  /// Looks at what all members have announced. The Node calls it once in each status interval.
+  void review_peers();
 
   /// Returns null unless this node takes part in that log.
   RangeReplica* find(const Stamp& ballot) const;
@@ -53,8 +63,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// As of the last step(), but with the present lags.
   std::vector<RangeStatus> statuses() const;
   std::vector<RangeTail> tails() const;
-  /// Returns a node whose replica of `range` has another history than that of `id`, or 0.
-  NodeId rival_of(NodeId id, const LogRange& range) const;
+  /// Returns those that this node and its peers have found.
+  std::vector<Dispute> disputes() const;
   /// Whether some replica is about to save its committed position.
   bool has_unsaved_commit() const;
   /// Whether the node has yet to be up to date since it started or recovered, and waiting will do.
@@ -74,6 +84,13 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool release(const PlaceSet& places) override;
 
  private:
+  /// A request to a voter, as in RangeTail.
+  struct Choice {
+    NodeId founder = 0;
+    Stamp promise{};
+    base::SteadyTime until{};
+  };
+
   const std::shared_ptr<const LogLayout>& layout() const { return directory_.layout(); }
   const LogState& state() const;
   LogState& edit();
@@ -83,6 +100,14 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void resume_replicas();
   void check_catching_up();
   void join(const LogRange& range, const LogConfig& config, const log::History& history);
+  /// Returns the other owner that announces the latest log of the range, and that log, or null.
+  std::pair<NodeId, const LogConfig*> find_announced(const LogRange& range) const;
+  /// Returns the node whose log lacks committed entries that this one is to hand over, or 0.
+  NodeId find_rival_successor(const LogRange& range) const;
+  /// Founds the logs for which a chosen node asks that cannot found one itself.
+  void follow_choices_of(NodeId id);
+  /// Returns whether some voter can be asked to found a log with this node's history.
+  bool delegate_choice(const LogRange& range);
   /// Returns the node whose log this one refuses to join, or 0.
   NodeId join_announced(const LogRange& range);
   void join_founded(const LogRange& range, const LogConfig& config, const log::History& history);
@@ -113,12 +138,15 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   std::map<std::uint64_t, log::Position> stored_positions_;
   /// Replicas that were dropped during a read, which keeps them alive and still uses their slot.
   std::vector<std::weak_ptr<RangeReplica>> abandoned_;
-  std::map<std::uint64_t, NodeId> rivals_;  // By shape.
-  std::set<Stamp> founded_;                 // This node starts their first election.
+  std::map<std::uint64_t, NodeId> rivals_;   // By shape.
+  std::map<std::uint64_t, Choice> choices_;  // By shape.
+  std::set<Stamp> founded_;                  // This node starts their first election.
   std::uint64_t edits_ = 0;
   std::uint64_t saved_edits_ = 0;
   bool is_saving_ = false;
   bool is_catching_up_ = true;
+  /// Some member may have the keys of an earlier log, and needs the history to tell a fork.
+  bool may_be_handed_over_ = true;
   bool is_refilled_ = false;  // As in SurveyReply.
 };
 

@@ -1,11 +1,82 @@
 // How RangeLogs announces the histories of its replicas, and the replicas that have other ones.
 #include <algorithm>
+#include <span>
 #include <utility>
+#include <vector>
 
+#include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/codec.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// A missing or malformed history proves nothing.
+log::History history_in(const RangeTail* tail) {
+  log::History history;
+  const bool is_sound =
+      tail != nullptr && decode(tail->history, history) && history.is_well_formed();
+  return is_sound ? history : log::History();
+}
+
+std::span<const RangeTail> tails_of(const NodeContext& node, NodeId id) {
+  const NodeStatus* const status = node.peers.status(id);
+  if (status == nullptr || !status->tail || status->state.epoch != node.state.epoch()) {
+    return {};
+  }
+  return status->tail->ranges;
+}
+
+}  // namespace
+
+/// A replica that joins a log replaces its data by that of the log's leader, and one that hands a
+/// range over deletes its data.
+bool RangeLogs::would_discard_commit(const LogRange& range, const LogConfig& config,
+                                     const log::History& history) const {
+  const PlaceSet& places = range.range->places;
+  return node_.settings.has(Safeguard::KnownCommits) &&
+         lacks_commit(history, config.ballot, places, replicas_at(places));
+}
+
+std::pair<NodeId, const LogConfig*> RangeLogs::find_announced(const LogRange& range) const {
+  const LogConfig* latest = nullptr;
+  NodeId announcer = 0;
+  for (const Owner& owner : range.range->owners) {
+    const RangeStatus* const status =
+        owner.id == node_.self() ? nullptr : directory_.status_of(owner.id, range);
+    if (status != nullptr && status->config.voters == range.voters &&
+        (latest == nullptr || status->config.ballot > latest->ballot)) {
+      latest = &status->config;
+      announcer = owner.id;
+    }
+  }
+  return {announcer, latest};
+}
+
+NodeId RangeLogs::join_announced(const LogRange& range) {
+  const auto [announcer, latest] = find_announced(range);
+  if (latest == nullptr || !may_join(state(), *latest, range.range->places)) {
+    return 0;
+  }
+  const log::History history = history_in(directory_.tail_of(announcer, range));
+  if (would_discard_commit(range, *latest, history)) {
+    return announcer;
+  }
+  join(range, *latest, history);
+  return 0;
+}
+
+NodeId RangeLogs::find_rival_successor(const LogRange& range) const {
+  if (node_.roster.has_left() || !node_.state.get().outgoing.overlaps(range.range->places)) {
+    return 0;
+  }
+  const auto [announcer, latest] = find_announced(range);
+  const bool is_rival =
+      latest != nullptr &&
+      would_discard_commit(range, *latest, history_in(directory_.tail_of(announcer, range)));
+  return is_rival ? announcer : 0;
+}
 
 NodeId RangeLogs::find_rival(const LogRange& range, const RangeStatus& status) const {
   const RangeReplica* const replica = find(status.config.ballot);
@@ -32,24 +103,45 @@ void RangeLogs::set_rivals(std::map<std::uint64_t, NodeId> rivals) {
   }
 }
 
-NodeId RangeLogs::rival_of(NodeId id, const LogRange& range) const {
-  if (id != node_.self()) {
-    const RangeTail* const tail = directory_.tail_of(id, range);
-    return tail == nullptr ? 0 : tail->rival;
+std::vector<RangeLogs::Dispute> RangeLogs::disputes() const {
+  std::vector<Dispute> found;
+  const auto add = [&](std::uint64_t shape, NodeId node, NodeId rival) {
+    if (const LogRange* const range = rival == 0 ? nullptr : layout()->find(shape)) {
+      found.push_back({range, node, rival});
+    }
+  };
+  for (const auto& [shape, rival] : rivals_) {
+    add(shape, node_.self(), rival);
   }
-  const auto found = rivals_.find(range.shape);
-  return found == rivals_.end() ? 0 : found->second;
+  for (const NodeId id : node_.roster.others()) {
+    for (const RangeTail& tail : tails_of(node_, id)) {
+      add(tail.shape, id, tail.rival);
+    }
+  }
+  return found;
 }
 
 std::vector<RangeTail> RangeLogs::tails() const {
   std::vector<RangeTail> tails;
+  const auto tail_at = [&tails](std::uint64_t shape) -> RangeTail& {
+    const auto found = std::ranges::find(tails, shape, &RangeTail::shape);
+    return found != tails.end() ? *found : tails.emplace_back(RangeTail{.shape = shape});
+  };
   for (const RangeStatus& status : directory_.own_statuses()) {
-    const auto rival = rivals_.find(status.config.shape);
-    RangeTail& tail = tails.emplace_back(RangeTail{
-        .shape = status.config.shape, .rival = rival == rivals_.end() ? 0 : rival->second});
+    RangeTail& tail = tails.emplace_back(RangeTail{.shape = status.config.shape});
     if (const RangeReplica* const replica = find(status.config.ballot)) {
       const std::optional<log::Provenance>& provenance = replica->log().hard_state().provenance;
       tail.history = provenance ? encode(provenance->history) : "";
+    }
+  }
+  for (const auto& [shape, rival] : rivals_) {
+    tail_at(shape).rival = rival;
+  }
+  for (const auto& [shape, choice] : choices_) {
+    if (node_.environment.now() < choice.until) {
+      RangeTail& tail = tail_at(shape);
+      tail.founder = choice.founder;
+      tail.founders_promise = choice.promise;
     }
   }
   return tails;
@@ -57,18 +149,62 @@ std::vector<RangeTail> RangeLogs::tails() const {
 
 bool RangeLogs::choose() {
   bool has_chosen = false;
-  for (const LogRange& range : layout()->ranges) {
-    const auto has_rival = [&](const Owner& owner) { return rival_of(owner.id, range) != 0; };
-    const auto founder = founders_.find(range.shape);
-    const RangeStatus* const own = directory_.status_of(node_.self(), range);
-    if (founder != founders_.end() && own != nullptr && own->is_current &&
-        std::ranges::any_of(range.members, has_rival)) {
-      founder->second->choose();
+  choices_.clear();
+  for (const Dispute& dispute : disputes()) {
+    const LogRange& range = *dispute.range;
+    if (!node_.state.is_ready() || !compose_status(range).is_current) {
+      continue;
+    }
+    if (const auto founder = founders_.find(range.shape); founder != founders_.end()) {
+      founder->second->choose(node_.self());
+      has_chosen = true;
+    } else if (delegate_choice(range)) {
       has_chosen = true;
     }
   }
   node_.wake();
   return has_chosen;
+}
+
+/// Only one voter is asked, because a second log would discard the writes of the first.
+bool RangeLogs::delegate_choice(const LogRange& range) {
+  for (const NodeId voter : range.voters) {
+    const RangeStatus* const status = directory_.status_of(voter, range);
+    const NodeStatus* const peer = node_.peers.status(voter);
+    if (status == nullptr || peer == nullptr || !node_.peers.is_responsive(voter) ||
+        !peer->state.complete.contains(range.range->places)) {
+      continue;
+    }
+    choices_[range.shape] = {.founder = voter,
+                             .promise = status->promise,
+                             .until = node_.environment.now() +
+                                      (node_.settings.log.election_timeout * kTimeoutsOfForceMax)};
+    node_.announce();
+    return true;
+  }
+  return false;
+}
+
+void RangeLogs::follow_choices_of(NodeId id) {
+  for (const RangeTail& tail : tails_of(node_, id)) {
+    const LogRange* const range =
+        tail.founder == node_.self() ? layout()->find(tail.shape) : nullptr;
+    const auto founder = founders_.find(tail.shape);
+    if (range != nullptr && founder != founders_.end() &&
+        promise_at(state(), range->range->places) == tail.founders_promise) {
+      founder->second->choose(id);
+    }
+  }
+}
+
+void RangeLogs::review_peers() {
+  may_be_handed_over_ = false;
+  for (const NodeId id : node_.roster.others()) {
+    const NodeStatus* const status = node_.peers.in_step(id);
+    may_be_handed_over_ =
+        may_be_handed_over_ || status == nullptr || !status->state.outgoing.empty();
+    follow_choices_of(id);
+  }
 }
 
 bool RangeLogs::has_unsaved_commit() const {

@@ -97,6 +97,19 @@ TEST_F(LogFounding, RanksAStoreThatHasNotRestartedWithThoseThatHave) {
   EXPECT_FALSE(plan().sources.front().is_exact);
 }
 
+TEST_F(LogFounding, ANewcomerShowsThatOneAbsentVoterHasFoundedNoLog) {
+  reply(1, 5);
+  reply(3, 5);
+  result_.voters = {1, 2, 4};  // The node 4 has taken the place of 3.
+  result_.replies[4] = {.is_refilled = true, .is_newcomer = false};
+  EXPECT_EQ(plan().awaited, 2U);
+  result_.replies[4].is_newcomer = true;
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_FALSE(plan().is_merged);
+  result_.absent.insert(5);
+  EXPECT_EQ(plan().awaited, 2U);
+}
+
 TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
   reply(1, 5);
   reply(2, 0, log::Standing::Emptied);

@@ -25,6 +25,24 @@ log::Standing join(LogState& state, std::uint64_t time) {
   return parse_hard_state(state.replicas.back().hard_state).standing;
 }
 
+/// Returns a replica of the log with ballot `time`, which knows a commit of the first log's term 1.
+StoredReplica committed_in(std::uint64_t time, std::uint64_t term_id, bool has_history) {
+  const log::TermName name{config(1).ballot, 1};
+  log::Provenance provenance{.committed = {name, term_id, 1}};
+  if (has_history) {
+    provenance.history.begin(name, term_id);
+  }
+  const log::HardState hard_state{.standing = log::Standing::Current, .provenance = provenance};
+  return {.config = config(time), .places = places(), .hard_state = encode(hard_state)};
+}
+
+TEST(StoredReplicas, ALaterLogWithoutAHistoryIsNoFork) {
+  const std::vector<StoredReplica> old = {committed_in(1, 7, true)};
+  EXPECT_TRUE(are_forked(old, std::vector{committed_in(2, 8, true)}));
+  EXPECT_TRUE(are_forked(old, std::vector{committed_in(1, 8, false)}));
+  EXPECT_FALSE(are_forked(old, std::vector{committed_in(2, 8, false)}));
+}
+
 TEST(StoredReplicas, AnHeirIsCurrentOnlyIfItStillHasTheFoundersFence) {
   LogState state;
   EXPECT_EQ(join(state, 1), log::Standing::Lost);
