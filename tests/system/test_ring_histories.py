@@ -116,6 +116,41 @@ def test_the_volume_of_a_drill_stays_out_until_the_operator_chooses(tmp_path, ki
         ring.wait_value(b"shipped")
 
 
+def load_library(ring, node, name: str, result: str):
+    code = "#!lua name=%s\nredis.register_function('%s', function() return '%s' end)" % (name, name, result)
+    with ring.client(node) as client:
+        ring.wait(lambda: client.value("FUNCTION", "LOAD", "REPLACE", code) == name.encode(), "the ring takes a library")
+
+
+def has_only_the_library_of_production(node) -> bool:
+    with node.store.client() as store:
+        return len(store.value("FUNCTION", "LIST")) == 1 and store.value("FCALL", "shared", 0) == b"production"
+
+
+def test_a_choice_discards_the_function_libraries_of_a_drill(tmp_path):
+    with VolumeRing(tmp_path, "redis") as ring:
+        first, second, wrong = ring.nodes
+        ring.wait_healthy()
+        load_library(ring, first, "shared", "production")
+        ring.shut_down(*ring.nodes)
+        ring.snapshot("production", first, second)
+
+        ring.boot(*ring.nodes)
+        ring.wait_healthy()
+        load_library(ring, wrong, "shared", "drill")
+        load_library(ring, wrong, "extra", "drill")
+        ring.shut_down(*ring.nodes)
+
+        ring.put_back("production", first, second)
+        ring.boot(first, second)
+        ring.write(first, b"paid")
+        ring.boot(wrong)
+        ring.wait_advice("has a store with another history")
+        ring.choose(second)
+        ring.wait_healthy()
+        ring.wait(lambda: all(map(has_only_the_library_of_production, ring.nodes)), "all servers have the ring's library")
+
+
 @pytest.mark.parametrize("kind", BOTH_STORES)
 def test_a_volume_that_was_put_back_recovers_by_itself(tmp_path, kind):
     with VolumeRing(tmp_path, kind) as ring:

@@ -39,6 +39,9 @@ add_executable(convergence_sim_test
   failover_test.cc
   files_test.cc
   fork_test.cc
+  choice_test.cc
+  drill_test.cc
+  join_test.cc
   history_test.cc
   members_test.cc
   hard_requests_test.cc

@@ -10,8 +10,9 @@
 namespace kvferry::convergence::sim {
 namespace {
 
-std::shared_ptr<const ring::Ring> make_ring(std::vector<ring::RingNode> nodes) {
-  return ring::Ring::make({.hash_tag = "{}"}, std::move(nodes)).value();
+std::shared_ptr<const ring::Ring> make_ring(std::vector<ring::RingNode> nodes,
+                                            const std::string& hash_tag = "{}") {
+  return ring::Ring::make({.hash_tag = hash_tag}, std::move(nodes)).value();
 }
 
 /// A simulated store keeps the true time. If the peers do not correct a node's slow clock, its keys
@@ -155,7 +156,9 @@ RingDescription Cluster::describe_ring(const Machine& self, const Machine* omitt
   }
   const auto own = static_cast<std::uint32_t>(nodes.size());
   nodes.push_back(self.node);
-  return {.ring = make_ring(std::move(nodes)), .self = own, .own_address = self.node.name};
+  return {.ring = make_ring(std::move(nodes), self.hash_tag),
+          .self = own,
+          .own_address = self.node.name};
 }
 
 void Cluster::start(Machine& machine) {

@@ -112,7 +112,8 @@ TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneMistake) {
   std::cout << passed << " seeds have passed, with these events:\n";
   for (const std::string_view event :
        {"mistakes made", "commands accepted", "commands refused", "live members taken out",
-        "live members replaced", "nodes added by command", "replaced hosts that returned"}) {
+        "live members replaced", "nodes added by command", "replaced hosts that returned",
+        "item limits lowered", "connections broken by a request"}) {
     std::cout << "  " << event << ": " << statistics[event] << "\n";
     EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
   }
@@ -126,7 +127,8 @@ TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneForkedStore) {
       EXPECT_EQ(run_random_fork(seed, statistics), "");
     }
   });
-  for (const std::string_view event : {"histories chosen", "stores rolled back", "stores cut"}) {
+  for (const std::string_view event :
+       {"histories chosen", "stores rolled back", "stores cut", "drills with a failover"}) {
     std::cout << "  " << event << ": " << statistics[event] << "\n";
     EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
   }

@@ -65,7 +65,10 @@ void StoreImage::set_hard_state(std::uint64_t slot, std::string_view bytes) {
   hard_state[slot] = bytes;
   const log::HardState saved = parse_hard_state(bytes);
   const log::Span known = saved.provenance ? saved.provenance->committed : log::Span();
-  if (saved.standing == log::Standing::Current && known.last != 0 &&
+  // A later log uses the same positions again, while the committed span is still that of this one.
+  const bool is_of_this_log =
+      saved.provenance && saved.provenance->history.find_latest(known.name) != nullptr;
+  if (saved.standing == log::Standing::Current && known.last != 0 && is_of_this_log &&
       saved.position == log::Position{known.name.term, known.last}) {
     committed[origin_of(known.name.ballot, known.name.term)] = saved.time;
   }

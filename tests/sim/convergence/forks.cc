@@ -23,6 +23,14 @@ void remove_member(Machine& commanded, const Machine& member, bool is_forced) {
                                              .node = name_of(entry_of(member.node))});
 }
 
+void overwrite_keys(Run& run, Simulation& drill, Machine& machine) {
+  for (const std::string& key : drill.clients().keys()) {
+    drill.clients().send(machine, {.kind = Command::Kind::Set, .keys = {key}},
+                         ring::Consistency::DcQuorum);
+  }
+  run.world().run_for(Millis(100));
+}
+
 /// Boots one host alone, which removes the others by force.
 void drill_alone(Run& run, Simulation& drill, Machine& machine) {
   drill.cluster().start(machine);
@@ -33,6 +41,32 @@ void drill_alone(Run& run, Simulation& drill, Machine& machine) {
     }
   }
   run.world().run_for(Millis(300));
+}
+
+/// Boots one datacenter, which then goes on without the others.
+void drill_in_datacenter(Run& run, Simulation& drill, Machine& machine) {
+  using Kind = OperatorCommand::Kind;
+  Cluster& cluster = drill.cluster();
+  cluster.ordering_datacenter.reset();
+  std::vector<Machine*> hosts = cluster.members();
+  std::erase_if(hosts, [&machine](const Machine* host) {
+    return host->address.datacenter != machine.address.datacenter;
+  });
+  for (Machine* const host : hosts) {
+    cluster.start(*host);
+  }
+  run.world().run_for(Millis(500));
+  for (Machine* const host : hosts) {
+    std::ignore = host->engine()->command({Kind::Force});  // Copied files need a recovery.
+  }
+  run.world().run_for(Millis(300));
+  const base::Result<void> started =
+      machine.engine()->command({Kind::ForcedFailover, machine.node.datacenter});
+  if (!started) {
+    run.fail("the failover is refused: " + started.error().text());
+  }
+  drill.await("the failover", [&] { return !machine.engine()->report().ordering.is_moving; });
+  overwrite_keys(run, drill, machine);
 }
 
 void drill_together(Run& run, Simulation& drill, Fork fork, Machine& machine) {
@@ -51,11 +85,7 @@ void drill_together(Run& run, Simulation& drill, Fork fork, Machine& machine) {
     cluster.start(leader);
     drill.await_serving();
   }
-  for (const std::string& key : drill.clients().keys()) {
-    drill.clients().send(machine, {.kind = Command::Kind::Set, .keys = {key}},
-                         ring::Consistency::DcQuorum);
-  }
-  run.world().run_for(Millis(100));
+  overwrite_keys(run, drill, machine);
   if (fork == Fork::DrillWithRemoval) {
     Machine& removed = cluster.machine(machine.address.machine == 0 ? 1 : 0);
     cluster.kill(removed);
@@ -80,7 +110,7 @@ std::string run_scripted_drill(std::uint64_t seed, Safeguard removed, Fork fork)
   Forks forks(stage.run, stage.simulation);
   forks.take_snapshots();
   stage.ask(0, Command::Kind::Append);
-  forks.make(fork, stage.node(seed % 3));
+  forks.make(fork, stage.node(seed % 3), stage.run.chance(0.7));
   stage.run_for(Millis(2'000));
   stage.ask((seed + 1) % 3, Command::Kind::Append);
   forks.resolve();
@@ -144,6 +174,9 @@ std::vector<StoreImage> Forks::run_drill(Fork fork, const Machine& machine) {
   Machine& subject = drill.cluster().machine(machine.address.machine);
   if (fork == Fork::DrillWithForce) {
     drill_alone(drill_run, drill, subject);
+  } else if (fork == Fork::DrillWithFailover) {
+    run_.count("drills with a failover");
+    drill_in_datacenter(drill_run, drill, subject);
   } else {
     drill_together(drill_run, drill, fork, subject);
   }
@@ -178,7 +211,7 @@ void Forks::put_back(Machine& machine, StoreImage image, bool restarts_node) {
   cluster_.start(machine);
 }
 
-void Forks::make(Fork fork, Machine& machine) {
+void Forks::make(Fork fork, Machine& machine, bool restarts_node) {
   simulation_.await_serving();
   run_.world().run_for(kRoundsToSpreadMarks * cluster_.layout().settings.options.repair_interval);
   run_.trace("OPERATOR makes fork " + std::to_string(static_cast<int>(fork)) + " with " +
@@ -190,7 +223,6 @@ void Forks::make(Fork fork, Machine& machine) {
   }
   drilled_image_ = run_drill(fork, machine).at(machine.address.machine);
   drilled_ = &machine;
-  const bool restarts_node = fork == Fork::DrillWithForce || run_.chance(0.7);
   put_back(machine, drilled_image_, restarts_node);
   drilled_image_.is_intact = drilled_image_.is_intact && restarts_node;
   machine.is_outsider = true;
@@ -225,7 +257,7 @@ void Forks::resolve() {
   choose_history_of(run_, right);
 }
 
-void form_stale_majority(LogStage& stage) {
+void form_stale_majority(LogStage& stage, const std::function<void()>& meanwhile) {
   Cluster& cluster = stage.cluster;
   cluster.ledger().guards_commits = true;
   stage.ask(0, Command::Kind::Append);
@@ -242,6 +274,9 @@ void form_stale_majority(LogStage& stage) {
   stage.run_for(Millis(stage.run.one_of({500, 3'000})));
   cluster.kill(stage.node(0));
   cluster.kill(stage.node(1));
+  if (meanwhile) {
+    meanwhile();
+  }
   stage.node(1).server.image = snapshot;
   cluster.start(stage.node(1));
   cluster.start(stage.node(2));

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -14,11 +15,17 @@ enum class Fork : std::uint8_t {
   DrillWithElections,  // The drill's volume has a higher term,
   DrillWithFlush,      // a later epoch,
   DrillWithRemoval,    // a later list of members,
-  DrillWithForce,      // or a list that its node has forced alone.
+  DrillWithForce,      // a list that its node has forced alone,
+  DrillWithFailover,   // or a failover that its datacenter has forced.
   RolledBack,          // The node restarts with a snapshot that passes for intact,
   Truncated,           // or its store loses its end while the node runs.
 };
 inline constexpr std::size_t kForkCount = static_cast<std::size_t>(Fork::Truncated) + 1;
+
+/// Whether the drill has decided something by force.
+inline bool is_forced(Fork fork) {
+  return fork == Fork::DrillWithForce || fork == Fork::DrillWithFailover;
+}
 
 /// Returns a fault that costs no store its data, and changes no member.
 Fault any_fault_without_loss(Run& run);
@@ -36,7 +43,8 @@ class Forks {
   /// Returns the stores of all members after a drill on the snapshots, which centres on `machine`.
   std::vector<StoreImage> run_drill(Fork fork, const Machine& machine);
   /// Gives the machine its snapshot or its drill's volume, once all have seen the ring go on.
-  void make(Fork fork, Machine& machine);
+  /// Without `restarts_node`, a drill's volume replaces the store of a running process.
+  void make(Fork fork, Machine& machine, bool restarts_node = true);
   /// Restarts the machine with `image`, which keeps its claim to be intact.
   void put_back(Machine& machine, StoreImage image, bool restarts_node = true);
   /// Does what `status` advises. A store that was only put back needs no operator.
@@ -52,8 +60,9 @@ class Forks {
 };
 
 /// Lets the seats 0 and 1 commit writes while seat 2 is down, and stops them. Then seat 1 returns
-/// with a snapshot from before those writes, and goes on with seat 2.
-void form_stale_majority(LogStage& stage);
+/// with a snapshot from before those writes, and goes on with seat 2. `meanwhile` runs while all
+/// three are down, unless it is empty.
+void form_stale_majority(LogStage& stage, const std::function<void()>& meanwhile = {});
 
 // Each of these returns the first violation of an invariant, or an empty string.
 std::string run_stale_majority(std::uint64_t seed, Safeguard removed);

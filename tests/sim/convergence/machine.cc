@@ -164,6 +164,16 @@ bool Process::votes_for(const std::string& key) const {
          engine_->report().condition == Condition::Serving;
 }
 
+/// Whether the node owns the key, and no store has ever had a later version of it.
+bool Process::is_latest_of_own_key(const std::string& key, const Version& version) const {
+  const auto later = ledger_.contents.upper_bound({key, version});
+  if (is_volatile(key) || (later != ledger_.contents.end() && later->first.first == key)) {
+    return false;
+  }
+  const std::optional<NodeState> state = machine_.saved_state();
+  return state && state->owned.contains(ring_.ring->place_of(key));
+}
+
 void Process::on_executed(const Command& command, const Execution& execution) {
   ledger_.executions[command.element].emplace_back(execution).number = ++ledger_.execution_count;
 }
@@ -179,12 +189,18 @@ void Process::on_change(const std::string& key, const Entry& before, const Entry
   // A follower lowers only the version of a key that an effect has missed, so that it is fetched.
   const bool is_rolled_back =
       !after.version.is_zero() && after.version < before.version && after.content != before.content;
-  if (ledger_.guards_commits && is_rolled_back &&
+  const bool is_erased =
+      before.is_present() && after == Entry{} && is_latest_of_own_key(key, before.version);
+  if (ledger_.guards_commits && (is_rolled_back || is_erased) &&
       machine_.server.image.knows_committed(before.version)) {
     run_.fail(machine_.node.name + " discards version " + describe(before.version) + " of " + key +
               ", which it knew to be committed");
   }
-  if (after.version.is_zero() || is_volatile(key) || machine_.server.has_wrong_data) {
+  // A store whose limit has just been lowered skips the effects that are under way. Its node then
+  // fetches those keys, which the final comparison of the replicas checks.
+  const bool may_skip_effects = machine_.server.limits.item_bytes_max != 0;
+  if (after.version.is_zero() || is_volatile(key) || machine_.server.has_wrong_data ||
+      may_skip_effects) {
     return;
   }
   const Content& first =

@@ -41,6 +41,7 @@ struct Machine {
   bool is_listed = true;                               // Discovery reports it.
   std::optional<std::vector<ring::RingNode>> seeds{};  // They replace what discovery reports.
   std::optional<std::string> ordering_in_file{};  // It replaces the layout's `ordering_datacenter`.
+  std::string hash_tag = "{}";
   bool has_lost_data = false;
   bool has_foreign_store = false;
   bool has_store_without_id = false;  // It was restored from before the ring got its id.
@@ -93,6 +94,7 @@ class Process final : private EngineHost, private Environment, private StoreObse
   /// Gives the network and the engine their addresses, as the control thread does.
   void follow();
   bool votes_for(const std::string& key) const;
+  bool is_latest_of_own_key(const std::string& key, const Version& version) const;
   void add_statistics(const Report& report);
 
   Run& run_;

@@ -52,6 +52,15 @@ Machine& MemberStage::start_newcomer(const Machine* like) {
   Machine& newcomer =
       like != nullptr ? cluster.add_machine(0, like->node.rack, like->node.tokens.front().magnitude)
                       : cluster.add_machine(0, "new" + std::to_string(run.below(1'000'000)));
+  return start_unlisted(newcomer);
+}
+
+Machine& MemberStage::start_rack_mate(const Machine& mate) {
+  return start_unlisted(
+      cluster.add_machine(0, mate.node.rack, mate.node.tokens.front().magnitude - 1));
+}
+
+Machine& MemberStage::start_unlisted(Machine& newcomer) {
   newcomer.is_listed = false;
   newcomer.is_outsider = true;
   cluster.start(newcomer);
@@ -84,6 +93,14 @@ void MemberStage::set_cut(const Machine& one, const Machine& other, bool is_cut)
                              other.address.machine);
   (cluster.fabric().*change)(Fabric::Barrier::Connections, other.address.machine,
                              one.address.machine);
+}
+
+void MemberStage::set_apart(const Machine& machine, bool is_cut, const Machine* spared) {
+  for (const Machine* const other : cluster.members()) {
+    if (other != &machine && other != spared) {
+      set_cut(machine, *other, is_cut);
+    }
+  }
 }
 
 bool MemberStage::acknowledges(Machine& machine, ring::Consistency level) {

@@ -137,7 +137,14 @@ bool Mistakes::make(Mistake mistake, Machine& machine) {
       return replace_any(machine);
     case Mistake::OtherOrdering:
     case Mistake::RackTypo:
-      return restart_with_wrong_file(machine, mistake == Mistake::RackTypo);
+    case Mistake::OtherHashTag:
+      return restart_with_wrong_file(machine, mistake);
+    case Mistake::LowItemLimit:
+      lower_item_limit(machine);
+      return true;
+    case Mistake::FatalKey:
+      make_key_fatal(machine);
+      return true;
   }
   return false;
 }
@@ -300,19 +307,25 @@ void Mistakes::mistype_seeds(Machine& machine) {
   };
 }
 
-bool Mistakes::restart_with_wrong_file(Machine& machine, bool has_rack_typo) {
+bool Mistakes::restart_with_wrong_file(Machine& machine, Mistake mistake) {
   if (!cluster_.layout().keeps_records && !cluster_.may_lose_data(machine)) {
     return false;
   }
   cluster_.kill(machine, run_.chance(0.5));
   machine.has_lost_data = machine.has_lost_data || !cluster_.layout().keeps_records;
   cluster_.changing_member = &machine;
-  if (!has_rack_typo) {
-    machine.ordering_in_file = "dc1";
+  if (mistake != Mistake::RackTypo) {
+    const std::string hash_tag = machine.hash_tag;
+    if (mistake == Mistake::OtherOrdering) {
+      machine.ordering_in_file = "dc1";
+    } else {
+      machine.hash_tag = "[]";
+    }
     cluster_.start(machine);
-    correction_ = [this, &machine] {
+    correction_ = [this, &machine, hash_tag] {
       cluster_.kill(machine);
       machine.ordering_in_file.reset();
+      machine.hash_tag = hash_tag;
       cluster_.start(machine);
     };
     return true;
@@ -333,6 +346,39 @@ bool Mistakes::restart_with_wrong_file(Machine& machine, bool has_rack_typo) {
     announce_all();
   };
   return true;
+}
+
+void Mistakes::lower_item_limit(Machine& machine) {
+  // A store reports its limit when it opens.
+  const auto set_limit = [&machine](std::uint64_t bytes) {
+    machine.server.limits.item_bytes_max = bytes;
+    if (machine.process != nullptr) {
+      machine.process->store().disconnect();
+    }
+  };
+  run_.count("item limits lowered");
+  set_limit(run_.one_of<std::uint64_t>({1, 40, 50}));
+  correction_ = [this, set_limit] {
+    set_limit(0);
+    run_.world().run_for(2 * cluster_.layout().settings.status_interval);
+  };
+}
+
+void Mistakes::make_key_fatal(const Machine& machine) {
+  const std::vector<std::string>& keys = simulation_.clients().keys();
+  const std::string& key = keys[run_.below(keys.size())];
+  const bool breaks_all = run_.chance(0.5);
+  for (Machine* const member : cluster_.members()) {
+    if (breaks_all || member == &machine) {
+      member->server.limits.fatal_key = key;
+    }
+  }
+  correction_ = [this] {
+    for (Machine* const member : cluster_.members()) {
+      member->server.limits.fatal_key.clear();
+      run_.count("connections broken by a request", member->server.limits.broken_connections);
+    }
+  };
 }
 
 void Mistakes::command(Machine& machine, const OperatorCommand& command) {

@@ -26,9 +26,12 @@ enum class Mistake : std::uint8_t {
   LeaveAtAnyTime,
   RivalChanges,   // Two nodes are told to add different hosts at once.
   OtherOrdering,  // One member restarts with another `ordering_datacenter`,
-  RackTypo,       // or with a mistyped rack, which discovery reports.
+  RackTypo,       // with a mistyped rack, which discovery reports,
+  OtherHashTag,   // or with another `hash_tag`.
+  LowItemLimit,   // One store takes smaller values than the others.
+  FatalKey,       // The requests for one key break the connections of one store, or of all.
 };
-inline constexpr std::size_t kMistakeCount = static_cast<std::size_t>(Mistake::RackTypo) + 1;
+inline constexpr std::size_t kMistakeCount = static_cast<std::size_t>(Mistake::FatalKey) + 1;
 
 struct ForeignRing {
   bool has_id = true;       // Otherwise an earlier release has run it.
@@ -59,7 +62,9 @@ class Mistakes {
   bool use_foreign_store(Machine& machine, bool restarts_node);
   bool replace(Machine& machine, bool has_foreign_store);
   void start_outsider(const Machine& like, StoreImage image);
-  bool restart_with_wrong_file(Machine& machine, bool has_rack_typo);
+  bool restart_with_wrong_file(Machine& machine, Mistake mistake);
+  void lower_item_limit(Machine& machine);
+  void make_key_fatal(const Machine& machine);
   void mistype_seeds(Machine& machine);
   Machine& add_newcomer(const Machine& like, bool has_same_name);
   bool add_nodes(Machine& machine, int count);

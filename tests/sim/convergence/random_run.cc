@@ -157,10 +157,11 @@ class RandomRun {
     Forks forks(run_, simulation_);
     forks.take_snapshots();
     disturb_gently(Millis(400));
-    forks.make(fork, cluster_.any_member());
+    Machine& host = cluster_.any_member();
+    forks.make(fork, host, run_.chance(0.7));
     // A node that has no majority obeys a forced decision, so the members must meet once.
-    run_.world().run_for(Millis(fork == Fork::DrillWithForce ? 500 : 0));
-    if (fork != Fork::DrillWithForce) {
+    run_.world().run_for(Millis(is_forced(fork) ? 500 : 0));
+    if (!is_forced(fork)) {
       disturb_gently(Millis(700));
     }
     forks.resolve();
@@ -529,8 +530,13 @@ std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguar
   layout.keeps_records = true;
   std::vector<std::size_t>& racks = layout.datacenters.front();
   racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
+  const auto fork = static_cast<Fork>(run.below(kForkCount));
+  if (fork == Fork::DrillWithFailover) {
+    layout.datacenters = {{1, 1, 1}, std::vector<std::size_t>(1 + run.below(3), 1)};
+    layout.settings.options.ordering_datacenter = "dc0";
+  }
   const std::vector<std::string> keys = random_keys(run);
-  RandomRun(run, std::move(layout), keys).play_fork(static_cast<Fork>(run.below(kForkCount)));
+  RandomRun(run, std::move(layout), keys).play_fork(fork);
   return run.violation();
 }
 

@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "ring/model/codec.h"
+#include "ring/model/node_status.h"
 #include "tests/sim/convergence/log_stage.h"
 
 namespace kvferry::convergence::sim::urgent_purge_test {
@@ -177,6 +179,32 @@ TEST_P(UrgentPurge, LetsNoSlowReadReturnADeletedValue) {
 TEST_P(UrgentPurge, LetsNoSlowPullReviveAKey) {
   EXPECT_FALSE(is_revived_by_slow_pull(GetParam(), Safeguard::None));
   EXPECT_TRUE(is_revived_by_slow_pull(GetParam(), Safeguard::PurgeDelay));
+}
+
+TEST_P(UrgentPurge, DoesNotShortenTheWaitOfAFailoverForUnorderedWrites) {
+  LogStage stage(GetParam(), crowded_layout(3));
+  stage.cluster.ordering_datacenter.reset();
+  const base::SteadyTime start = stage.run.now();
+  base::SteadyTime last_awaited = start;
+  stage.hook = [&](const Transmission& message) {
+    Decoder decoder(message.payload);
+    Envelope envelope;
+    Status status;
+    if (message.type == MessageType::Status && message.from == stage.node(3).address.machine &&
+        decoder.get(envelope) && decoder.get(status)) {
+      const NodeStatus sent = from_wire(std::move(status));
+      last_awaited =
+          sent.log && sent.log->failover.awaits_unordered ? stage.run.now() : last_awaited;
+    }
+  };
+  ASSERT_TRUE(stage.node(3).engine()->command({OperatorCommand::Kind::Failover, "dc1"}));
+  const Millis timeout = stage.cluster.layout().settings.local_timeout;
+  while (stage.run.now() < start + (2 * timeout) && !stage.run.has_failed()) {
+    stage.ask(3, Kind::Delete);  // Its tombstone keeps the purge urgent.
+    stage.run_for(Millis(100));
+  }
+  EXPECT_GE(last_awaited - start, timeout - stage.cluster.layout().settings.status_interval);
+  EXPECT_EQ(stage.finish(), "");
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, UrgentPurge, ::testing::Values(1U, 2U, 3U));
