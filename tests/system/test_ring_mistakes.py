@@ -354,6 +354,30 @@ def test_a_node_that_is_cut_off_cannot_remove_the_others(tmp_path):
         check_serving(ring, ring.nodes, values)
 
 
+def test_the_seeds_of_one_node_do_not_replace_a_silent_durable_majority(tmp_path):
+    with OperatedRing(tmp_path, 0, "durable-redis") as ring:
+        alone, *majority = ring.nodes
+        values, members = fill(ring, "key"), list_of(ring, alone)
+        for node in majority:
+            ring.kill(node)
+        successors = [ring.new_host(node, ring.new_store()) for node in majority]
+        for node in (*successors, alone):
+            ring.write_seeds(node, [alone, *successors])
+        for node in successors:
+            ring.start(node)
+        for node in successors:
+            wait_notice(ring, alone, "proposed", address_of(node), "ring add --force")
+        watch_list(ring, [alone], members)
+
+        for node in successors:
+            ring.kill(node)
+        ring.write_seeds(alone, [alone, *majority])
+        for node in majority:
+            ring.start(node)
+        wait_healthy(ring, [alone, *majority])
+        check_serving(ring, [alone, *majority], values)
+
+
 def test_a_removal_without_a_majority_must_be_forced(tmp_path):
     with OperatedRing(tmp_path, 1, "durable-redis") as ring:
         survivor, *dead = ring.nodes

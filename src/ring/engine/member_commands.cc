@@ -1,6 +1,7 @@
 #include "ring/engine/member_commands.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <string>
 #include <utility>
 
@@ -105,13 +106,28 @@ base::Result<void> check_removal(const Node& node, const Change& change) {
   return check_witnesses(node, id, "remove");
 }
 
+/// Whether the ring promises that the member's writes survive any single fault. Its silent replicas
+/// may then still serve beyond a partition, so one node's seeds must not replace them with empty
+/// hosts. Other rings lose data anyway, and come back without an operator.
+bool outlives_one_host(const Node& node, const Roster::Member& member) {
+  constexpr std::ptrdiff_t kRacksMin = 3;
+  const StoreOpening& store = node.context.state.opening();
+  const bool keeps_writes = store.syncs_writes || store.format == kDurableFormat;
+  const auto datacenters = node.context.layout().datacenters();
+  const auto is_there = [&](const Owner& owner) {
+    return datacenters[owner.datacenter].name == member.entry.datacenter;
+  };
+  const Range& any_range = node.context.layout().ranges().front();
+  return keeps_writes && std::ranges::count_if(any_range.owners, is_there) >= kRacksMin;
+}
+
 base::Result<void> check_addition(const Node& node, const Change& change) {
   const Roster::Member* const known = node.context.roster.find(id_of(change.entry));
   if (known != nullptr && known->entry.standing != Standing::Left) {
-    // Discovery needs new files on two hosts to replace a member, which is no single mistake.
-    return change.is_commanded && !change.is_forced
-               ? check_witnesses(node, id_of(change.entry), "add")
-               : base::Result<void>();
+    const bool needs_witnesses =
+        change.is_commanded || (!change.brings_store && outlives_one_host(node, *known));
+    return needs_witnesses && !change.is_forced ? check_witnesses(node, id_of(change.entry), "add")
+                                                : base::Result<void>();
   }
   if (const auto layout = node.context.roster.lay_out_with(change.entry); !layout) {
     return layout.error();

@@ -28,6 +28,7 @@ struct Change {
   std::string address{};
   bool is_commanded = false;  // Otherwise discovery or the node itself has proposed it.
   bool is_forced = false;
+  bool brings_store = false;  // The discovered host has the store of the member that it replaces.
 
   friend bool operator==(const Change&, const Change&) = default;
 };

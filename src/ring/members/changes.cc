@@ -58,7 +58,13 @@ std::vector<Change> Changes::find_discovered() const {
     const bool is_in_use = (listed != nullptr && listed->address == node.address) ||
                            (member != nullptr && member->address == node.address);
     if (!has_left && !was_replaced && !is_in_use) {
-      changes.push_back({.kind = Change::Kind::Add, .entry = node.entry, .address = node.address});
+      const Contact* const host = contacts_.find_at(id, node.address);
+      const Hello* const answer = host == nullptr ? nullptr : host->present_answer();
+      changes.push_back({.kind = Change::Kind::Add,
+                         .entry = node.entry,
+                         .address = node.address,
+                         .brings_store = listed != nullptr && answer != nullptr &&
+                                         answer->held_address == listed->address});
     }
   }
   return changes;
@@ -204,7 +210,7 @@ std::string Changes::obstacle(const Change& change) const {
 }
 
 /// Whether each unresponsive voter has a successor that has answered. Discovery may then replace a
-/// lost majority, because new files on several hosts are no single mistake.
+/// lost majority, if the host's check has found that the ring's promises allow it.
 bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
   return std::ranges::all_of(voters_of(context_), [&](NodeId id) {
     return context_.host.is_responsive(id) ||

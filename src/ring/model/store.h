@@ -257,6 +257,9 @@ struct StoredHardState {
   std::string bytes{};
 };
 
+/// The StoreOpening::format of a durable store.
+inline constexpr std::string_view kDurableFormat = "durable";
+
 struct StoreOpening {
   /// What save() or wipe() last stored, as far as the store still has it; otherwise empty.
   std::string state{};

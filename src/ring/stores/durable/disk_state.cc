@@ -97,7 +97,7 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
                       .is_intact = is_intact,
                       .has_records = has_version_records(transaction),
                       .has_data = transaction.item_count() != 0,
-                      .format = "durable",
+                      .format = std::string(kDurableFormat),
                       .hard_states = read_disk_hard_states(transaction),
                       .was_bypassed = was_bypassed};
 }
