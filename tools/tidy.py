@@ -73,6 +73,15 @@ def lint_files(root: Path, project: Project, names: list[str], jobs: int, batch_
     return not reported
 
 
+def passed_commits_folder() -> Path | None:
+    """Returns the folder that names the commits which have passed CI's lint on this machine, or None outside CI."""
+    if not os.environ.get("CI") or os.environ.get("KVFERRY_TIDY_BASE"):
+        return None
+    folder = cache_folder() / "commits"
+    folder.mkdir(parents=True, exist_ok=True)
+    return folder
+
+
 def select_files(root: Path, options: argparse.Namespace) -> list[str]:
     if options.files:
         names = [os.path.relpath(Path(file).resolve(), root) for file in options.files]
@@ -86,6 +95,8 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
     if base is None:
         print("tidy: the history has no commit to compare with, so every file counts as changed", file=sys.stderr)
         return changes.all_files(root)
+    if folder := passed_commits_folder():
+        base = changes.latest_of(root, base, {entry.name for entry in folder.iterdir()})
     print(f"tidy: comparing with {base[:12]}", file=sys.stderr)
     return changes.changed_files(root, base)
 
@@ -102,6 +113,7 @@ def main(arguments: list[str], root: Path = ROOT) -> int:
     if options.jobs < 1 or options.batch < 1:
         parser.error("--jobs and --batch must be at least 1")
 
+    head = changes.unedited_head(root)
     names = select_files(root, options)
     if options.list:
         sys.stdout.writelines(name + "\n" for name in names)
@@ -110,6 +122,9 @@ def main(arguments: list[str], root: Path = ROOT) -> int:
         print("tidy: no file to lint")
     elif not lint_files(root, configure(root), names, options.jobs, options.batch):
         return 1
+    folder = passed_commits_folder()
+    if folder and head and not options.files and head == changes.unedited_head(root):
+        (folder / head).touch()
     return 0
 
 

@@ -129,6 +129,29 @@ def test_a_finding_in_an_early_commit_of_a_submission_fails_ci(repository, monke
     assert repository.tidy() == 1
 
 
+def test_ci_skips_only_the_commits_that_have_passed_it(repository, monkeypatch, capsys):
+    def selection():
+        capsys.readouterr()
+        assert repository.tidy("--list") == 0
+        return capsys.readouterr().out.split()
+
+    monkeypatch.setenv("CI", "1")
+    repository.write("src/a.cc", "int* a = 0;\n")
+    repository.commit()
+    assert repository.tidy() == 1 and repository.tidy(str(repository.root / "src/pool/link.cc")) == 0
+    repository.write("src/a.cc", "int* a = nullptr;\n")
+    assert repository.tidy() == 0
+    repository.git("checkout", "--", "src/a.cc")
+    assert selection() == ["src/a.cc"], "a correction that is not committed does not clear the commit"
+
+    repository.write("src/a.cc", "int* a = nullptr;\n")
+    repository.commit()
+    assert repository.tidy() == 0
+    repository.write("src/b.cc", "int* b = 0;\n")
+    repository.commit()
+    assert selection() == ["src/b.cc"] and repository.tidy() == 1
+
+
 def test_the_variable_overrides_the_merge_base_which_overrides_the_parent(repository, monkeypatch):
     fork = repository.commit()
     repository.git("update-ref", "refs/remotes/origin/main", fork)

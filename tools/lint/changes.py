@@ -48,6 +48,17 @@ def find_base(root: Path) -> str | None:
     return commit_before_submission(root) if os.environ.get("CI") else resolve(root, "HEAD^")
 
 
+def latest_of(root: Path, base: str, commits: set[str]) -> str:
+    """Returns the latest of `commits` that lies between `base` and HEAD, or else `base`."""
+    history = (git(root, "rev-list", "--first-parent", f"{base}..HEAD") or "").split()
+    return next((commit for commit in history if commit in commits), base)
+
+
+def unedited_head(root: Path) -> str | None:
+    """Returns HEAD, unless the work tree differs from it."""
+    return resolve(root, "HEAD") if git(root, "status", "--porcelain") == "" else None
+
+
 def all_files(root: Path) -> list[str]:
     paths = (path for folder in CPP_FOLDERS for path in (root / folder).rglob("*"))
     return sorted(str(path.relative_to(root)) for path in paths
