@@ -34,6 +34,7 @@ bool Contact::begin_hello(std::uint64_t hash) {
 
 void Contact::keep(const Hello& hello) {
   answer_ = hello;
+  answer_id_ = id_of(hello.entry);
   answer_->list.members.clear();
   drop_withdrawn_offer();
 }

@@ -92,7 +92,7 @@ class Contact {
   const Hello* answer() const noexcept { return answer_ ? &*answer_ : nullptr; }
   /// Returns null unless the process on the present connection has answered under the right name.
   const Hello* present_answer() const {
-    return is_answered() && answer_ && id_of(answer_->entry) == node ? &*answer_ : nullptr;
+    return is_answered() && answer_ && answer_id_ == node ? &*answer_ : nullptr;
   }
   /// Returns the list in the latest reply of the process that had one.
   const MemberList& offered() const noexcept { return offered_; }
@@ -116,6 +116,7 @@ class Contact {
   bool is_asking_ = false;
 
   std::optional<Hello> answer_;
+  NodeId answer_id_ = 0;  // That of its entry. Every step asks for it, and hashing it is slow.
   MemberList offered_;
   std::uint32_t process_ = 0;
   bool is_earlier_release_ = false;

@@ -9,7 +9,14 @@
 namespace kvferry::convergence {
 
 NodeId id_of(const RosterEntry& entry) {
-  return hash_bytes(encode(entry.datacenter) + encode(entry.rack) + encode(entry.tokens));
+  constexpr std::size_t kUsualBytesMax = 64;
+  std::string bytes;
+  bytes.reserve(kUsualBytesMax);
+  Encoder encoder(bytes);
+  encoder.put(entry.datacenter);
+  encoder.put(entry.rack);
+  encoder.put(entry.tokens);
+  return hash_bytes(bytes);
 }
 
 std::string name_of(const RosterEntry& entry) {
