@@ -180,7 +180,9 @@ void NodeKeeper::follow_engine(std::shared_ptr<const convergence::Directory> dir
     const base::Result<void> made = set_places(*plan);
     publish_places(std::move(plan), made);
   }
-  set_membership(plan_->knows_members,
+  // A stored list names the members even if the provider names none.
+  const bool has_list = directory_ != nullptr && directory_->is_agreed;
+  set_membership(plan_->knows_members || has_list,
                  talk_ == nullptr ? plan_->has_lost_token : has_lost_token_to_gossip(), exclusion);
 }
 
