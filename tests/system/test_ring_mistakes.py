@@ -378,6 +378,54 @@ def test_the_seeds_of_one_node_do_not_replace_a_silent_durable_majority(tmp_path
         check_serving(ring, [alone, *majority], values)
 
 
+def test_a_member_with_an_empty_seeds_file_serves_from_its_stored_list(tmp_path):
+    with OperatedRing(tmp_path, 1, "durable-redis") as ring:
+        first, second, third = ring.nodes
+        values = fill(ring, "key")
+        ring.terminate(third)
+        ring.write_seeds(third, [])
+        ring.start(third)
+        wait_healthy(ring, ring.nodes)
+        ring.kill(first)
+        check_serving(ring, [third, second], values)
+
+
+def test_a_scrub_decides_no_tie_while_a_member_is_down(tmp_path):
+    with OperatedRing(tmp_path, 0, "redis") as ring:
+        wrong, right, away = ring.nodes
+        values = fill(ring, "key")
+        ring.wait_stored(values)
+        ring.terminate(away)
+        with ring.replica(wrong) as store:
+            assert store.set("key:1", b"wrong")
+        succeed(ring, wrong, "scrub")
+        assert "a member did not answer" in wrong.server.log()
+        ring.wait_stored(values, [right])
+        ring.start(away)
+        wait_healthy(ring, ring.nodes)
+        succeed(ring, wrong, "scrub")
+        ring.wait_stored(values)
+
+
+def test_a_server_that_has_evicted_is_refilled_once_its_policy_is_corrected(tmp_path):
+    with OperatedRing(tmp_path, 1, "redis") as ring:
+        node = ring.nodes[2]
+        values = fill(ring, "key")
+        ring.wait_stored(values)
+        with node.store.client() as store:
+            assert store.value("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "1gb") == b"OK"
+            ring.wait(lambda: "may evict version records" in node.server.log(), "the node notices the policy")
+            wait_healthy(ring, ring.nodes)
+            # The order of evictions is random, so the test removes one key itself.
+            assert store.value("DEL", "key:1") == 1
+            assert store.value("SET", "ballast", "b" * 4000000) == b"OK"
+            used = int(re.search(rb"used_memory:(\d+)", store.value("INFO", "memory"))[1])
+            assert store.value("CONFIG", "SET", "maxmemory", used - 500000) == b"OK"
+            ring.wait(lambda: b"evicted_keys:0" not in store.value("INFO", "stats"), "the server evicts")
+            assert store.value("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 0) == b"OK"
+        ring.wait_stored(values)
+
+
 def test_a_removal_without_a_majority_must_be_forced(tmp_path):
     with OperatedRing(tmp_path, 1, "durable-redis") as ring:
         survivor, *dead = ring.nodes

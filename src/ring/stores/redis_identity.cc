@@ -454,6 +454,8 @@ void RedisIdentity::on_checked(Replies replies) {
   if (has_restarted || may_be_flushed || resp::bulk_of(replies.next()) != confirmed_value_) {
     close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
+    // Nothing else brings back the keys whose versions the server has evicted.
+    link_.has_seen_loss |= link_.evicts_persistent_keys && info_number(info, "evicted_keys") != 0;
     link_.session.close("the server's eviction settings have changed");
   } else if (syncs_writes_ != opening_.syncs_writes) {
     link_.session.close("the server's fsync settings have changed");

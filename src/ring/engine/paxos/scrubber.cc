@@ -50,6 +50,11 @@ class OutgoingAdoption final : public LockedOperation {
   StepDone done_;
 };
 
+struct Mismatches {
+  std::set<std::string> keys;
+  std::set<std::string> unanswered;  // Some replica of these keys has not been compared.
+};
+
 /// A replica that distrusts its values takes no part in a scrub, because its refill corrects them.
 /// A mismatch would give the key a version outside the log, which may replace uncommitted entries.
 bool may_compare(NodeContext& node) {
@@ -90,6 +95,7 @@ void Scrubber::step() {
   cursor_.clear();
   page_.clear();
   has_missed_key_ = false;
+  has_reported_undecided_ = false;
   scan_next();
 }
 
@@ -147,11 +153,16 @@ void Scrubber::check_next() {
 
 void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                        StepDone done) {
-  const auto suspects = std::make_shared<std::set<std::string>>();
-  const auto compared = Join::start([this, suspects, done = std::move(done)](bool is_done) mutable {
+  const auto found = std::make_shared<Mismatches>();
+  const auto compared = Join::start([this, found, done = std::move(done)](bool is_done) mutable {
     const auto reconciled = Join::start(std::move(done));
-    for (const std::string& key : *suspects) {
-      reconcile(key, reconciled->branch());
+    for (const std::string& key : found->keys) {
+      // Without every replica, a wrong value can tie with the right one, and would replace it.
+      if (found->unanswered.contains(key)) {
+        report_undecided();
+      } else {
+        reconcile(key, reconciled->branch());
+      }
     }
     reconciled->close(is_done);
   });
@@ -178,9 +189,11 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
   for (const auto& [peer, question] : questions) {
     node_.messenger.call(
         peer, question.first,
-        [this, suspects, asked = question, step = compared->branch()](const InspectReply* reply) {
+        [this, found, asked = question, step = compared->branch()](const InspectReply* reply) {
           if (reply != nullptr) {
-            find_mismatches(asked.first.keys, asked.second, reply->keys, *suspects);
+            find_mismatches(asked.first.keys, asked.second, reply->keys, found->keys);
+          } else {
+            found->unanswered.insert(asked.first.keys.begin(), asked.first.keys.end());
           }
           step(true);
         });
@@ -206,6 +219,14 @@ bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
   }
   return theirs.is_present() ? own.digest != theirs.digest
                              : own.expiry == kPersistent && !node_.state.opening().evicts;
+}
+
+void Scrubber::report_undecided() {
+  if (!std::exchange(has_reported_undecided_, true)) {
+    node_.log(base::LogLevel::Warning,
+              "the replicas of some keys differ, and stay so because a member did not answer; run "
+              "`kvferry ring scrub` when all members are up");
+  }
 }
 
 void Scrubber::reconcile(const std::string& key, StepDone done) {

@@ -53,6 +53,7 @@ class Scrubber {
   void find_mismatches(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                        const std::vector<KeyState>& theirs, std::set<std::string>& suspects);
   bool differs(const KeyState& own, const KeyState& theirs) const;
+  void report_undecided();
   void reconcile(const std::string& key, StepDone done);
   /// Gives a version to a key that the store has without one.
   void adopt(const std::string& key, StepDone done);
@@ -72,6 +73,7 @@ class Scrubber {
   std::uint64_t ring_hash_ = 0;
   bool is_last_page_ = false;
   bool has_missed_key_ = false;
+  bool has_reported_undecided_ = false;
   bool is_requested_ = false;
 };
 

@@ -236,7 +236,7 @@ std::string store_problems_text(const convergence::Report& report) {
                           base::terminal_safe(member.name));
     }
   }
-  if (report.store.evictions != 0) {
+  if (report.store.evictions != 0 && report.store.limit_bytes != 0) {
     text += fmt::format(
         "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
         "store more than {}\n",
