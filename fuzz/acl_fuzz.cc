@@ -12,7 +12,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "fuzz/fuzz_support.h"
-#include "proxy/acl/user_list.h"
+#include "core/acl/user_list.h"
 
 namespace kvferry::acl {
 namespace {

@@ -15,8 +15,8 @@
 #include "config/model.h"
 #include "config/problem.h"
 #include "core/base/result.h"
-#include "proxy/acl/command_rules.h"
-#include "proxy/acl/user_list.h"
+#include "core/acl/command_rules.h"
+#include "core/acl/user_list.h"
 
 namespace kvferry::config {
 

@@ -4,12 +4,15 @@
 #include <cstring>
 #include <string_view>
 
-#include "lua/pattern_matcher.h"
+#include "core/base/pattern_matcher.h"
 #include "lua/stack.h"
 #include "lua/vm.h"
 
 namespace kvferry::lua {
 namespace {
+
+using base::PatternMatcher;
+using base::PatternStatus;
 
 constexpr std::size_t kNoMatchYet = std::string_view::npos;
 constexpr const char* kBadCaptureFormat = "invalid capture index %%%d";

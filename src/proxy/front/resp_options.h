@@ -13,8 +13,8 @@
 #include "core/base/clock.h"
 #include "core/protocol/redis_commands/extra_commands.h"
 #include "core/protocol/resp/request_parser.h"
-#include "proxy/acl/command_rules.h"
-#include "proxy/acl/password.h"
+#include "core/acl/command_rules.h"
+#include "core/acl/password.h"
 #include "proxy/front/output_limit.h"
 
 namespace kvferry::front {

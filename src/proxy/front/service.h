@@ -27,7 +27,7 @@
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/watch/hub.h"
-#include "proxy/acl/user_registry.h"
+#include "core/acl/user_registry.h"
 #include "proxy/front/binary_reply.h"
 #include "proxy/front/credentials.h"
 #include "proxy/front/redis/key_lookahead.h"

@@ -224,7 +224,7 @@ bool note_scripts(const redis::Request& request, ScriptCatalog& scripts) {
 std::string script_exists_reply(const redis::Request& request, ScriptCatalog& scripts) {
   std::string reply = "*" + std::to_string(request.args.size() - 2) + "\r\n";
   for (const std::string_view word : request.args.subspan(2)) {
-    const std::optional<pool::ScriptDigest> digest = pool::ScriptDigest::parse(word);
+    const std::optional<redis::ScriptDigest> digest = redis::ScriptDigest::parse(word);
     reply += digest && scripts.find(*digest) != nullptr ? ":1\r\n" : ":0\r\n";
   }
   return reply;
@@ -235,7 +235,7 @@ std::string_view self_contained_command(const redis::Request& request, ScriptCat
   const redis::CommandId id = request.command.id;
   const auto digest =
       (id == redis::Id::Evalsha && !scripts.is_spread()) || id == redis::Id::EvalshaRo
-          ? pool::ScriptDigest::parse(request.args[1])
+          ? redis::ScriptDigest::parse(request.args[1])
           : std::nullopt;
   const auto body = digest ? scripts.find(*digest) : nullptr;
   if (body == nullptr) {

@@ -14,7 +14,8 @@ add_custom_command(
 kvferry_library(redis_commands
   GENERATED ${command_rows}
   EXCLUDE generate_table.cc row_reader.cc table_writer.cc
-  DEPS base resp)
+  DEPS base resp
+  LIBS OpenSSL::Crypto)
 
 # The enumerators of command_ids.h are written while CMake configures, so they exist before any target
 # or linter needs them. The file changes only when the list of commands does.

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "proxy/acl/user_registry.h"
+#include "core/acl/user_registry.h"
 
 namespace kvferry::front {
 

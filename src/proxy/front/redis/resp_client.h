@@ -31,7 +31,7 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/request_parser.h"
 #include "core/takeover/client_state.h"
-#include "proxy/acl/denial.h"
+#include "core/acl/denial.h"
 #include "proxy/front/output_limit.h"
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/redis/pipeline_window.h"

@@ -12,7 +12,7 @@
 #include <unordered_map>
 
 #include "core/base/clock.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::pool {
 
@@ -29,7 +29,7 @@ class KnownScripts {
     Due,  // Known, and the caller should refresh it in the ScriptCache.
   };
 
-  Answer has(const ScriptDigest& digest, std::uint64_t epoch, base::SteadyTime now) {
+  Answer has(const redis::ScriptDigest& digest, std::uint64_t epoch, base::SteadyTime now) {
     follow(epoch);
     const auto found = scripts_.find(digest);
     if (found == scripts_.end()) {
@@ -41,14 +41,14 @@ class KnownScripts {
     found->second = now;
     return Answer::Due;
   }
-  void add(const ScriptDigest& digest, std::uint64_t epoch, base::SteadyTime now) {
+  void add(const redis::ScriptDigest& digest, std::uint64_t epoch, base::SteadyTime now) {
     follow(epoch);
     if (scripts_.size() >= kScriptsMax) {
       scripts_.clear();
     }
     scripts_.try_emplace(digest, now);
   }
-  void remove(const ScriptDigest& digest) { scripts_.erase(digest); }
+  void remove(const redis::ScriptDigest& digest) { scripts_.erase(digest); }
 
  private:
   void follow(std::uint64_t epoch) {
@@ -58,7 +58,7 @@ class KnownScripts {
     }
   }
 
-  std::unordered_map<ScriptDigest, base::SteadyTime, ScriptDigest::Hash> scripts_;
+  std::unordered_map<redis::ScriptDigest, base::SteadyTime, redis::ScriptDigest::Hash> scripts_;
   std::uint64_t epoch_ = 0;
 };
 

@@ -21,7 +21,7 @@
 #include "proxy/fanout/room.h"
 #include "proxy/pool/redis/redis_backend.h"
 #include "proxy/pool/redis/redis_scripts.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::pool {
 
@@ -32,7 +32,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   /// `home`, `backend`, `lane` and `parent` must outlive this object. Call set_memory() before
   /// ask().
   RedisScriptCall(RedisScripts& home, RedisBackend& backend, backend::Backend& lane,
-                  call::Call& parent, const ScriptDigest& digest)
+                  call::Call& parent, const redis::ScriptDigest& digest)
       : home_(home), backend_(backend), lane_(lane), parent_(parent), digest_(digest) {}
 
   /// Records the allocation that holds this object and, after it, the copy of the request.
@@ -48,7 +48,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   /// Returns NOSCRIPT to the client, and destroys this object.
   void give_up();
 
-  const ScriptDigest& digest() const { return digest_; }
+  const redis::ScriptDigest& digest() const { return digest_; }
   bool is_like(const RedisScriptCall& other) const {
     return link_ == other.link_ && parent_.origin.client == other.parent_.origin.client;
   }
@@ -59,7 +59,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   /// Returns the number of the client's calls that are outstanding on the link.
   std::uint32_t later_calls() const { return link_->count_client(parent_.origin.client); }
   /// Whether this call has an unanswered SCRIPT LOAD of `digest` on `link`.
-  bool loads(const ScriptDigest& digest, const backend::Link& link) const {
+  bool loads(const redis::ScriptDigest& digest, const backend::Link& link) const {
     return has_load_ && link_ == &link && digest_ == digest;
   }
 
@@ -75,7 +75,7 @@ class RedisScriptCall final : public call::Relay, public base::ListHook<ScriptCa
   backend::Backend& lane_;
   call::Call& parent_;
   backend::Link* link_ = nullptr;  // The link of the latest attempt.
-  ScriptDigest digest_;
+  redis::ScriptDigest digest_;
   std::string_view request_;
   fanout::Room room_;
   std::uint32_t left_ = 0;  // Replies that are not complete yet.

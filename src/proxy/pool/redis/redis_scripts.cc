@@ -81,7 +81,7 @@ void RedisScripts::note(const Request& request) {
 
 std::string RedisScripts::expected_reply(const Request& request) {
   return script_use(request.command) == ScriptUse::Load
-             ? "$40\r\n" + ScriptDigest::of(request.args[2]).text() + "\r\n"
+             ? "$40\r\n" + redis::ScriptDigest::of(request.args[2]).text() + "\r\n"
              : std::string();
 }
 
@@ -94,18 +94,18 @@ void RedisScripts::remember(std::string_view body) {
   std::size_t& slot = remembered_[(hash >> 8U) % remembered_.size()];
   if (slot != hash) {
     slot = hash;
-    shared_.scripts.put(ScriptDigest::of(body), body);
+    shared_.scripts.put(redis::ScriptDigest::of(body), body);
   }
 }
 
-void RedisScripts::note_known(RedisBackend& backend, const ScriptDigest& digest) {
+void RedisScripts::note_known(RedisBackend& backend, const redis::ScriptDigest& digest) {
   backend.known_scripts().add(digest, epoch_of(backend, shared_), context_.loop.now());
 }
 
 /// Returns the script's body if the server must load it before EVALSHA, or else null.
 std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& backend,
                                                               const backend::Link& link,
-                                                              const ScriptDigest& digest) {
+                                                              const redis::ScriptDigest& digest) {
   const KnownScripts::Answer answer =
       link.phase() == backend::Link::Phase::Up
           ? backend.known_scripts().has(digest, epoch_of(backend, shared_), context_.loop.now())
@@ -121,7 +121,7 @@ std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& back
 }
 
 std::shared_ptr<const std::string> RedisScripts::body_to_load(const backend::Link& link,
-                                                              const ScriptDigest& digest) {
+                                                              const redis::ScriptDigest& digest) {
   for (RedisScriptCall* call = asked_.front(); call != nullptr; call = asked_.next(*call)) {
     if (call->loads(digest, link)) {
       return nullptr;  // An earlier request on this link is already loading it.
@@ -132,7 +132,7 @@ std::shared_ptr<const std::string> RedisScripts::body_to_load(const backend::Lin
 
 void RedisScripts::send(RedisBackend& backend, backend::Backend& lane, Call& parent,
                         const Request& request) {
-  const std::optional<ScriptDigest> digest = ScriptDigest::parse(request.args[1]);
+  const std::optional<redis::ScriptDigest> digest = redis::ScriptDigest::parse(request.args[1]);
   if (!digest) {
     lane.forward(parent, request.bytes);  // The digest is malformed, and the server reports that.
     return;
@@ -201,8 +201,8 @@ void RedisScripts::on_run(const RedisScriptCall& answered) {
 
 std::string RedisScripts::spell_out(const Request& request) {
   std::string bytes;
-  const std::optional<ScriptDigest> digest = script_use(request.command) == ScriptUse::EvalSha
-                                                 ? ScriptDigest::parse(request.args[1])
+  const std::optional<redis::ScriptDigest> digest = script_use(request.command) == ScriptUse::EvalSha
+                                                 ? redis::ScriptDigest::parse(request.args[1])
                                                  : std::nullopt;
   const auto body = digest ? shared_.scripts.find(*digest) : nullptr;
   if (body != nullptr) {
@@ -219,13 +219,13 @@ bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
   if (std::ranges::none_of(block.commands, uses_cache)) [[likely]] {
     return false;
   }
-  std::vector<ScriptDigest> done;
+  std::vector<redis::ScriptDigest> done;
   redis::for_each_request(block, [&](const Request& request) {
     note(request);
     const std::size_t begin = spelled.bytes.size();
     const redis::Command* command = &request.command;
-    const std::optional<ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
-                                                   ? ScriptDigest::parse(request.args[1])
+    const std::optional<redis::ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
+                                                   ? redis::ScriptDigest::parse(request.args[1])
                                                    : std::nullopt;
     // Only a script's first use becomes EVAL, which loads it for the later ones.
     const bool is_new = digest && std::ranges::find(done, *digest) == done.end();

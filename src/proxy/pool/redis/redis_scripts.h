@@ -86,11 +86,11 @@ class RedisScripts {
   /// Returns the body to load before EVALSHA on `link`, or null if the server has the script or the
   /// body is not cached.
   std::shared_ptr<const std::string> missing_body(RedisBackend& backend, const backend::Link& link,
-                                                  const ScriptDigest& digest);
+                                                  const redis::ScriptDigest& digest);
   /// Returns the cached body for a server that lacks it, unless a load is in flight on `link`.
   std::shared_ptr<const std::string> body_to_load(const backend::Link& link,
-                                                  const ScriptDigest& digest);
-  void note_known(RedisBackend& backend, const ScriptDigest& digest);
+                                                  const redis::ScriptDigest& digest);
+  void note_known(RedisBackend& backend, const redis::ScriptDigest& digest);
   /// Reports that `missing` has received NOSCRIPT.
   void on_missing(RedisScriptCall& missing);
   /// Reports that `answered` has run, so its client's earlier calls on that link cannot be retried.

@@ -12,7 +12,7 @@
 
 #include "proxy/pool/redis/agreed_info.h"
 #include "proxy/pool/redis/scan_positions.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::pool {
 
@@ -66,7 +66,7 @@ struct TrackingCounts {
 };
 
 struct RedisShared {
-  ScriptCache scripts;
+  redis::ScriptCache scripts;
   ScanPositions positions;
   RedisCounts counts;
   TrackingCounts tracking;

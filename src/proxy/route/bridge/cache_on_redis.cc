@@ -7,7 +7,7 @@
 #include "core/base/number_text.h"
 #include "core/protocol/memcache/reply_lines.h"
 #include "core/request/redis_type.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::route {
 
@@ -38,7 +38,7 @@ struct CacheCommand::Script {
   std::uint32_t bit;  // In told_.
 
   Script(std::string_view text, std::uint32_t number)
-      : body(text), digest(pool::ScriptDigest::of(text).text()), bit(1U << number) {}
+      : body(text), digest(redis::ScriptDigest::of(text).text()), bit(1U << number) {}
 };
 
 namespace {
@@ -252,7 +252,7 @@ struct StoredValue {
 StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_unique) {
   StoredValue found{.value = stored};
   if (shows_unique) {
-    const std::string digest = pool::ScriptDigest::of(stored).text();
+    const std::string digest = redis::ScriptDigest::of(stored).text();
     std::from_chars(digest.data(), digest.data() + kUniqueDigits, found.unique, 16);
   }
   if (keeps_flags && stored.size() >= kHeadBytes && stored.starts_with(kMark)) {

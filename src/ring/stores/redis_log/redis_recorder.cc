@@ -9,7 +9,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/words.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/channel.h"
 #include "ring/stores/redis_log/recorder_lua.h"
@@ -273,7 +273,7 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
         script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua}) {
     append_filled(text, part, values);
   }
-  script.digest = pool::ScriptDigest::of(script.text).text();
+  script.digest = redis::ScriptDigest::of(script.text).text();
 }
 
 WrappedScriptPtr RedisRecorder::wrap(const redis::Command& command, std::string_view subject) {
@@ -300,7 +300,7 @@ WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body) {
   }
   auto script = std::make_shared<WrappedScript>();
   script->body = body;
-  script->name = pool::ScriptDigest::of(body).text();
+  script->name = redis::ScriptDigest::of(body).text();
   const std::string_view shebang = shebang_in(body);
   set_text(*script, shebang, body.substr(shebang.size()));
   by_body_.emplace(script->body, script);
@@ -312,7 +312,7 @@ WrappedScriptPtr RedisRecorder::find_script(std::string_view digest) {
   if (const auto found = by_digest_.find(digest); found != by_digest_.end()) {
     return found->second;
   }
-  const std::optional<pool::ScriptDigest> parsed = pool::ScriptDigest::parse(digest);
+  const std::optional<redis::ScriptDigest> parsed = redis::ScriptDigest::parse(digest);
   const std::shared_ptr<const std::string> body = parsed ? catalog_.find(*parsed) : nullptr;
   return body == nullptr ? nullptr : wrap_script(*body);
 }

@@ -63,12 +63,12 @@ bool LibrarySet::merge_stored(std::string_view value) {
 }
 
 bool ScriptCatalog::add(std::string_view body, bool is_from_peer) {
-  const pool::ScriptDigest digest = pool::ScriptDigest::of(body);
+  const redis::ScriptDigest digest = redis::ScriptDigest::of(body);
   const std::lock_guard lock(mutex_);
   if (cache_.find(digest) != nullptr) {
     return false;
   }
-  if (cache_.bytes() + body.size() + kScriptOverheadBytes > pool::ScriptCache::kBytesMaxDefault) {
+  if (cache_.bytes() + body.size() + kScriptOverheadBytes > redis::ScriptCache::kBytesMaxDefault) {
     has_overflowed_ = true;
     if (is_from_peer) {
       return false;

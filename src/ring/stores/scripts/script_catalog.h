@@ -20,7 +20,7 @@
 #include <tuple>
 #include <vector>
 
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::convergence {
 
@@ -83,7 +83,7 @@ class ScriptInstaller;
 
 class ScriptCatalog {
  public:
-  std::shared_ptr<const std::string> find(const pool::ScriptDigest& digest) {
+  std::shared_ptr<const std::string> find(const redis::ScriptDigest& digest) {
     return cache_.find(digest);
   }
   /// Returns whether the script is new. One from a peer evicts no other script, because the nodes
@@ -115,7 +115,7 @@ class ScriptCatalog {
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 
  private:
-  pool::ScriptCache cache_;
+  redis::ScriptCache cache_;
   std::mutex mutex_;
   std::map<std::uint64_t, std::weak_ptr<const std::string>> by_number_;
   std::size_t sweep_size_ = 0;  // At this size, `by_number_` drops the evicted scripts.

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "core/base/log.h"
-#include "proxy/acl/user_registry.h"
+#include "core/acl/user_registry.h"
 #include "proxy/front/redis/client_registry.h"
 
 namespace kvferry::runtime {

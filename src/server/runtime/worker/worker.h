@@ -24,7 +24,7 @@
 #include "core/net/loop.h"
 #include "core/net/wait_trial.h"
 #include "core/watch/hub.h"
-#include "proxy/acl/user_registry.h"
+#include "core/acl/user_registry.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/service.h"
 #include "proxy/observe/hub.h"

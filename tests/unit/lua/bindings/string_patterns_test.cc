@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lua/pattern_matcher.h"
+#include "core/base/pattern_matcher.h"
 #include "lua/vm.h"
 #include "tests/support/lua_patterns.h"
 
@@ -88,10 +88,10 @@ TEST(StringPatterns, EveryEscapeHasTheClassThatItHasInLua) {
 
 TEST(StringPatterns, LimitsAndExtremeArgumentsAreThoseOfLua) {
   test::PatternComparison comparison;
-  const std::string subject = repeated("a", 2 * kPatternSliceSteps);
+  const std::string subject = repeated("a", 2 * base::kPatternSliceSteps);
   for (const std::string& pattern :
-       {repeated("(a)", kPatternCapturesMax), repeated("(a)", kPatternCapturesMax + 1),
-        repeated("a?", kPatternChoicesMax - 1), repeated("a?", kPatternChoicesMax + 1),
+       {repeated("(a)", base::kPatternCapturesMax), repeated("(a)", base::kPatternCapturesMax + 1),
+        repeated("a?", base::kPatternChoicesMax - 1), repeated("a?", base::kPatternChoicesMax + 1),
         std::string("^(a-)%1$")}) {
     for (const lua_Integer number : {LUA_MININTEGER, lua_Integer{1}, LUA_MAXINTEGER}) {
       EXPECT_TRUE(is_as_in_lua(comparison, {subject, pattern, "%1", number}));

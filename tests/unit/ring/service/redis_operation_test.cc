@@ -91,7 +91,7 @@ TEST(RedisOperation, RefusesAScriptThatNamesAnotherDatabase) {
 
 TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {
   ScriptCatalog scripts;
-  const std::string call = "EVALSHA " + pool::ScriptDigest::of("return").text() + " 1 k";
+  const std::string call = "EVALSHA " + redis::ScriptDigest::of("return").text() + " 1 k";
   const RingRequest request(read_words(call));
   std::string scratch;
   EXPECT_EQ(self_contained_command(request.request(), scripts, scratch), bytes_of(call));

@@ -5,7 +5,7 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/words.h"
-#include "proxy/acl/acl_replies.h"
+#include "core/acl/acl_replies.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/resp_access.h"

@@ -10,7 +10,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
-#include "proxy/acl/user_registry.h"
+#include "core/acl/user_registry.h"
 #include "proxy/front/redis/client_list.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/console.h"

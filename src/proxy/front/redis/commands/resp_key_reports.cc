@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "core/protocol/redis_commands/command_ids.h"
-#include "proxy/acl/selector.h"
-#include "proxy/acl/user.h"
+#include "core/acl/selector.h"
+#include "core/acl/user.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/resp_access.h"
 #include "proxy/observe/key_tracker.h"

@@ -9,7 +9,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/key_spec.h"
-#include "proxy/acl/user.h"
+#include "core/acl/user.h"
 
 namespace kvferry::front {
 

@@ -217,7 +217,7 @@ TEST_P(RedisScriptsTest, ScriptLoadTeachesAndScriptFlushForgets) {
   }
   ASSERT_TRUE(wait_for(loaded));
   EXPECT_EQ(loaded.bytes, kLoaded);
-  EXPECT_NE(snapshot_->redis->scripts.find(*ScriptDigest::parse(kDigest)), nullptr);
+  EXPECT_NE(snapshot_->redis->scripts.find(*redis::ScriptDigest::parse(kDigest)), nullptr);
   Outcome& flushed = send({"SCRIPT", "FLUSH"});
   for (const std::size_t i : {0U, 1U}) {
     expect_received(i, resp({"SCRIPT", "FLUSH"}));
@@ -257,9 +257,9 @@ TEST_P(RedisScriptsTest, RemembersAgainWhatHadToGo) {
   expect_received(0, resp({"EVAL", other, "0"}));
   reply(0, ":1\r\n");
   ASSERT_TRUE(wait_for(eval));
-  EXPECT_EQ(snapshot_->redis->scripts.find(*ScriptDigest::parse(kDigest)), nullptr);
+  EXPECT_EQ(snapshot_->redis->scripts.find(*redis::ScriptDigest::parse(kDigest)), nullptr);
   eval_at(0);
-  EXPECT_NE(snapshot_->redis->scripts.find(*ScriptDigest::parse(kDigest)), nullptr);
+  EXPECT_NE(snapshot_->redis->scripts.find(*redis::ScriptDigest::parse(kDigest)), nullptr);
 }
 
 TEST_P(RedisScriptsTest, ALargeRequestSpeaksItOut) {

@@ -1,4 +1,4 @@
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 
 #include <gtest/gtest.h>
 
@@ -6,6 +6,9 @@
 
 namespace kvferry::pool::script_cache_test {
 namespace {
+
+using redis::ScriptCache;
+using redis::ScriptDigest;
 
 TEST(ScriptDigest, IsWhatAServerNamesAScriptBy) {
   const ScriptDigest digest = ScriptDigest::of("return 1");

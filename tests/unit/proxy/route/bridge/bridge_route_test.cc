@@ -1,7 +1,7 @@
 // Bridges: what each request becomes in the other protocol, and its answer the way back.
 #include "proxy/route/bridge/bridge_route.h"
 
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 #include "tests/unit/proxy/route/redis_rig.h"
 
 namespace kvferry::route::bridge_route_test {
@@ -117,7 +117,7 @@ TEST_F(BridgeTest, ScriptsGoWholeOnceThenByTheirDigestAndWholeWhenTheServerLacks
   x_.answer(bulk("7"));
   EXPECT_EQ(outcome.bytes, "7\r\n");
   const test::Outcome& later = send(*bridge, "incr k 5\r\n");
-  EXPECT_EQ(x_.take().at(0), "EVALSHA " + std::string(pool::ScriptDigest::of(body).text()) + words);
+  EXPECT_EQ(x_.take().at(0), "EVALSHA " + std::string(redis::ScriptDigest::of(body).text()) + words);
   x_.answer("-NOSCRIPT No matching script. Please use EVAL.\r\n");
   EXPECT_EQ(x_.take().at(0), whole);
   x_.answer(bulk("12"));

@@ -3,7 +3,7 @@
 #include <thread>
 
 #include "core/protocol/resp/reply_cursor.h"
-#include "proxy/pool/redis/script_cache.h"
+#include "core/protocol/redis_commands/script_cache.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
 
 namespace kvferry::convergence::redis_effects_test {
@@ -276,7 +276,7 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
 TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   LogNode node;
   const Line count{"EVAL", "return redis.call('INCR', KEYS[1])", "1", "k"};
-  const Line by_digest{"EVALSHA", pool::ScriptDigest::of(count[1]).text(), "1", "k"};
+  const Line by_digest{"EVALSHA", redis::ScriptDigest::of(count[1]).text(), "1", "k"};
   node.lead_one(count);
   EXPECT_THAT(node.lead({count, by_digest}), ElementsAre(":2\r\n", ":3\r\n"));
   EXPECT_EQ(node.effects.at(1).command, node.set("k", "3"));

@@ -43,7 +43,7 @@ TEST(LibrarySet, DropsOnlyTheOldestTombstones) {
 
 TEST(ScriptCatalog, PagesThroughItsScriptsAndEvictsNoneForAPeer) {
   ScriptCatalog catalog;
-  const std::string large(pool::ScriptCache::kBytesMaxDefault / 2, ' ');
+  const std::string large(redis::ScriptCache::kBytesMaxDefault / 2, ' ');
   EXPECT_TRUE(catalog.add(large));
   EXPECT_TRUE(catalog.add("a", true));
   EXPECT_FALSE(catalog.add("a"));

@@ -73,7 +73,7 @@ TEST_P(RedirectCommandsTest, AScriptFollowsOnlyARedirectThatItsNodeConfirms) {
   expect_failure(forged, "may have run", true);
   expect_silence(1);
 
-  const std::string sha = ScriptDigest::of("script").text();
+  const std::string sha = redis::ScriptDigest::of("script").text();
   const Words by_name = {"EVALSHA", sha, "1", "a", "argument"};
   Outcome& real = run(by_name);
   expect_received(0, resp({"SCRIPT", "LOAD", "script"}) + resp(by_name));

@@ -1,0 +1,89 @@
+// CommandRules decides which commands a user may run, by rules such as "-@all +@read +client|id".
+//
+// Rules apply in order. Each allows or denies a command, a container's subcommands or a category. A
+// rule can also allow a command with one first argument only ("+select|0"), as old ACL files do.
+//
+// A command that the table lacks is allowed by "+@all", or by its name if that contains a dot, as
+// module commands do ("+json.get"). Its categories count too if they are known (extra_commands.h).
+//
+// Source:    ACL SETUSER and ACL LIST of redis-server 7.0.
+// Threads:   It is a plain value.
+#pragma once
+
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/protocol/redis_commands/command.h"
+#include "core/acl/rule_error.h"
+
+namespace kvferry::acl {
+
+/// The command table must have fewer commands than this.
+inline constexpr std::size_t kCommandsMax = 1024;
+
+class CommandRules {
+ public:
+  using Args = std::span<const std::string_view>;
+
+  /// Nothing is allowed at first.
+  CommandRules() = default;
+
+  void allow_all();
+  void forbid_all() { *this = CommandRules(); }
+  /// `rule` must start with + or -. An error leaves the rules unchanged.
+  RuleError apply(std::string_view rule);
+
+  /// Whether every command is allowed, including those that the table lacks.
+  bool has_all() const noexcept { return has_all_; }
+  bool has_none() const noexcept;
+  /// Whether `command` is allowed with `args`, which start with its name.
+  bool has(const redis::Command& command, Args args) const noexcept;
+  /// Whether a command that the table does not have is allowed by its own name.
+  bool names_module_command(std::string_view name) const noexcept;
+
+  /// Appends a short list of rules with the same effect as those applied, such as "-@all +@read".
+  void append_to(std::string& text) const;
+
+  friend bool operator==(const CommandRules&, const CommandRules&) = default;
+
+ private:
+  /// Allows an otherwise denied command when it has this first argument.
+  struct FirstArgument {
+    redis::CommandId command;
+    std::string text;
+    friend bool operator==(const FirstArgument&, const FirstArgument&) = default;
+  };
+  struct ModuleCommand {
+    std::string name;  // Lower case.
+    bool is_allowed;
+    friend bool operator==(const ModuleCommand&, const ModuleCommand&) = default;
+  };
+
+  RuleError allow_or_forbid(std::string_view name, bool is_allowed);
+  RuleError allow_with_argument(std::string_view name, std::size_t bar);
+  RuleError set_category_named(std::string_view name, bool is_allowed);
+  void set(const redis::Command& command, bool is_allowed);
+  void set_one(redis::CommandId id, bool is_allowed);
+  void set_category(std::uint32_t category, bool is_allowed);
+  bool has_later(const redis::Command& command, Args args) const noexcept;
+  void set_module_command(std::string_view name, bool is_allowed);
+  const ModuleCommand* find_module_command(std::string_view name) const noexcept;
+  void note_all();
+  std::uint32_t best_category(std::uint32_t named) const noexcept;
+  void append_differences(CommandRules said, std::string& text) const;
+
+  std::bitset<kCommandsMax> allowed_;  // Indexed by CommandId.
+  bool allows_later_ = false;          // Default for commands that the table lacks.
+  std::uint32_t later_allowed_ = 0;    // Categories in which such commands are allowed.
+  std::uint32_t later_forbidden_ = 0;  // Categories in which they are denied.
+  bool has_all_ = false;
+  std::vector<FirstArgument> first_arguments_;
+  std::vector<ModuleCommand> module_commands_;
+};
+
+}  // namespace kvferry::acl
