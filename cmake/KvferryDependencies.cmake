@@ -76,6 +76,8 @@ else()
   target_compile_definitions(kvf_rocksdb_api INTERFACE KVF_WITHOUT_ROCKSDB)
 endif()
 
+include(KvferryScriptLua)
+
 find_file(KVFERRY_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js /usr/local/share/javascript/chart.js
   NO_DEFAULT_PATH DOC "The minified script of Chart.js 3, which the dashboard embeds")
 kvferry_optional(CHARTS KVFERRY_CHART_JS "Chart.js 3" "the dashboard's charts")

@@ -30,6 +30,11 @@ if(KVFERRY_TESTS AND NOT KVFERRY_HAS_ROCKSDB)
   set(KVFERRY_TEST_FILTER "-*/Durable*:DurableStore.*:DatabaseTest.*:EngineTest.*:DiskLog.*:StringLogPaths.*:StringLogStandIn.*")
   string(APPEND KVFERRY_TEST_FILTER ":*.EffectsMakeFollowersOfEveryKindEqualToTheLeader/*")
 endif()
+if(KVFERRY_TESTS AND NOT KVFERRY_HAS_SCRIPTS)
+  message(STATUS "Leaving out the unit tests that run a script in a store, because this build has no Lua 5.1")
+  string(REGEX REPLACE "^[*]$" "-" KVFERRY_TEST_FILTER "${KVFERRY_TEST_FILTER}")
+  string(APPEND KVFERRY_TEST_FILTER ":*StoreScript*")
+endif()
 
 # Registers the tests of <program> with CTest. tools/test_changed.py selects them by the label.
 function(kvferry_discover_tests program prefix)

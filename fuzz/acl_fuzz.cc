@@ -9,10 +9,10 @@
 #include <string_view>
 #include <vector>
 
+#include "core/acl/user_list.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "fuzz/fuzz_support.h"
-#include "core/acl/user_list.h"
 
 namespace kvferry::acl {
 namespace {

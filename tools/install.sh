@@ -15,7 +15,7 @@ fi
 
 # What building and trying the program takes. netcat is for the quick start of README.md.
 run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev
-  nlohmann-json3-dev librocksdb-dev libjs-chart.js netcat-openbsd"
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev nlohmann-json3-dev librocksdb-dev libjs-chart.js netcat-openbsd"
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # What tools/package needs beyond that.

@@ -14,9 +14,9 @@
 #include "config/keys/key_table.h"
 #include "config/model.h"
 #include "config/problem.h"
-#include "core/base/result.h"
 #include "core/acl/command_rules.h"
 #include "core/acl/user_list.h"
+#include "core/base/result.h"
 
 namespace kvferry::config {
 

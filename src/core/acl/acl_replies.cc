@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "core/acl/rule_words.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_help.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -14,7 +15,6 @@
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/rule_words.h"
 
 namespace kvferry::acl {
 namespace {

@@ -8,9 +8,9 @@
 #include <span>
 #include <string_view>
 
+#include "core/acl/user_registry.h"
 #include "core/base/clock.h"
 #include "core/protocol/resp/reply_writer.h"
-#include "core/acl/user_registry.h"
 
 namespace kvferry::acl {
 

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <utility>
 
+#include "core/acl/rule_words.h"
 #include "core/base/check.h"
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_names.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/packed_word.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/rule_words.h"
 
 namespace kvferry::acl {
 namespace {

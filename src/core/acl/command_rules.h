@@ -18,8 +18,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/protocol/redis_commands/command.h"
 #include "core/acl/rule_error.h"
+#include "core/protocol/redis_commands/command.h"
 
 namespace kvferry::acl {
 

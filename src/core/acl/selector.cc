@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <optional>
 
+#include "core/acl/rule_words.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/key_spec.h"
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/rule_words.h"
 
 namespace kvferry::acl {
 namespace {

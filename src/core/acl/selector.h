@@ -16,12 +16,12 @@
 #include <string_view>
 #include <vector>
 
-#include "core/protocol/redis_commands/command.h"
-#include "core/protocol/redis_commands/key_places.h"
 #include "core/acl/command_rules.h"
 #include "core/acl/database_rules.h"
 #include "core/acl/denial.h"
 #include "core/acl/rule_error.h"
+#include "core/protocol/redis_commands/command.h"
+#include "core/protocol/redis_commands/key_places.h"
 
 namespace kvferry::acl {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/acl/rule_words.h"
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/key_spec.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/rule_words.h"
 
 namespace kvferry::acl {
 namespace {

@@ -5,9 +5,9 @@
 #include <memory>
 #include <utility>
 
+#include "core/acl/rule_words.h"
 #include "core/base/text.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/rule_words.h"
 
 namespace kvferry::acl {
 namespace {

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <bit>
+#include <bitset>
 #include <cctype>
+#include <climits>
 #include <type_traits>
 
 namespace kvferry::base {
@@ -278,9 +280,16 @@ std::size_t PatternMatcher::count_matches(std::string_view byte_class, std::size
   if (byte_class.front() == '.') {
     return count_max;
   }
+  // Each byte value is looked up once, because a long run times a long set could take hours.
+  std::bitset<UCHAR_MAX + 1> members;
   std::size_t count = 0;
-  while (count < count_max && is_in_class(byte_class, subject_[from + count])) {
-    ++count;
+  for (; count < count_max; ++count) {
+    const char byte = subject_[from + count];
+    auto is_member = members[static_cast<unsigned char>(byte)];
+    if (!is_member && !is_in_class(byte_class, byte)) {
+      break;
+    }
+    is_member = true;
   }
   steps_ += count * byte_class.size() / kComparisonsPerStep;
   return count;

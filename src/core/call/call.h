@@ -199,6 +199,10 @@ struct Origin {
   bool is_routed : 1 = false;
   /// The request only deletes keys, so a server that has missed deletes may receive it.
   bool is_delete : 1 = false;
+  /// The client's scripts may not call every command. See client_rules.h.
+  bool has_script_rules : 1 = false;
+  /// The request comes from a ring's engine, so a script has the form of store/script/ring_form.h.
+  bool is_from_engine : 1 = false;
   /// The number of a traced request on its worker, or 0. See tracer.h.
   std::uint16_t trace = 0;
 };

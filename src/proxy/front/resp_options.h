@@ -10,11 +10,11 @@
 #include <string_view>
 #include <vector>
 
+#include "core/acl/command_rules.h"
+#include "core/acl/password.h"
 #include "core/base/clock.h"
 #include "core/protocol/redis_commands/extra_commands.h"
 #include "core/protocol/resp/request_parser.h"
-#include "core/acl/command_rules.h"
-#include "core/acl/password.h"
 #include "proxy/front/output_limit.h"
 
 namespace kvferry::front {

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/acl/user_registry.h"
 #include "core/base/callback.h"
 #include "core/base/delegate.h"
 #include "core/base/intrusive_list.h"
@@ -27,7 +28,6 @@
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/watch/hub.h"
-#include "core/acl/user_registry.h"
 #include "proxy/front/binary_reply.h"
 #include "proxy/front/credentials.h"
 #include "proxy/front/redis/key_lookahead.h"

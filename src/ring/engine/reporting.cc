@@ -307,6 +307,21 @@ std::string obstacle_of(const Node& node, Condition condition) {
   return ring_obstacle(node, condition);
 }
 
+/// A member that is down counts as current if the ring has once needed no earlier release.
+Routing::Releases releases_of(const NodeContext& node) {
+  bool are_all_known = true;
+  for (const NodeId id : node.roster.others()) {
+    const Peer* const peer = node.peers.find(id);
+    const bool is_known = peer != nullptr && peer->status.has_value();
+    if (is_known && !peer->offers_tail) {
+      return Routing::Releases::SomeEarlier;
+    }
+    are_all_known = are_all_known && is_known;
+  }
+  return are_all_known || node.state.get().tail ? Routing::Releases::Current
+                                                : Routing::Releases::Unknown;
+}
+
 }  // namespace
 
 Routing routing_of(const Node& node) {
@@ -323,6 +338,7 @@ Routing routing_of(const Node& node) {
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
                        node.directory.is_on() && node.logs.are_up_to_date(),
       .has_member_list = node.context.members.list().exists(),
+      .releases = releases_of(node.context),
       .clock_correction_ms =
           node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs};
   for (const auto& [id, member] : node.context.roster.all()) {

@@ -4,9 +4,11 @@
 
 #include "core/protocol/memcache/effect.h"
 #include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/redis_ask.h"
 #include "core/request/remote_failure.h"
+#include "store/script/ring_form.h"
 
 namespace kvferry::ring {
 namespace {
@@ -23,6 +25,20 @@ bool is_write(const redis::Request& request) {
   return redis::changes_data(request);
 }
 
+/// Each replica would run a plain script by itself, and none could know its user's rules.
+constexpr std::string_view kPlainScriptError =
+    "ERR kvferry: a ring over embedded or durable stores runs scripts only with convergence, and "
+    "only on keys that it versions; see kvferry ring status";
+
+/// The store itself reports a malformed number of keys.
+bool would_run_script(const redis::Request& request) {
+  if (!script::is_evaluation(request.command)) [[likely]] {
+    return false;
+  }
+  redis::KeyPlaces keys;
+  return redis::find_keys(request.command, request.args, keys) == redis::KeyOutcome::Found;
+}
+
 bool is_write(const memcache::Request& request) {
   return memcache::effect_of(request) != base::Effect::Read;
 }
@@ -30,7 +46,9 @@ bool is_write(const memcache::Request& request) {
 }  // namespace
 
 OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
-    : store_(&store.target), is_redis_(store.protocol == StoreProtocol::Redis) {}
+    : store_(&store.target),
+      is_redis_(store.protocol == StoreProtocol::Redis),
+      holds_strings_(store.holds_strings) {}
 
 /// A call can be intercepted only once. If a route has done so already, that route receives the
 /// pool's own error text.
@@ -62,7 +80,9 @@ bool OwnStoreTarget::hold(call::Call& call, const Request& request, std::size_t 
 }
 
 void OwnStoreTarget::send(call::Call& call, const redis::Request& request) {
-  if (!hold(call, request, request.bytes.size())) {
+  if (holds_strings_ && would_run_script(request)) [[unlikely]] {
+    reject_redis(call, kPlainScriptError);
+  } else if (!hold(call, request, request.bytes.size())) {
     forward(call, request);
   }
 }

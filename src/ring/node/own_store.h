@@ -31,7 +31,8 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 struct OwnStore {
   call::Target& target;
   StoreProtocol protocol;
-  call::Target& embedded;  // The process's embedded store, which may be `target` too.
+  call::Target& embedded;      // The process's embedded store, which may be `target` too.
+  bool holds_strings = false;  // `target` is an embedded or a durable store.
 };
 
 class OwnStoreTarget final : public call::Target, public call::ReplySink {
@@ -40,7 +41,10 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   explicit OwnStoreTarget(const OwnStore& store);
 
   /// Applies to future requests. The new store must use the same protocol as the old one.
-  void set_store(const OwnStore& store) noexcept { store_ = &store.target; }
+  void set_store(const OwnStore& store) noexcept {
+    store_ = &store.target;
+    holds_strings_ = store.holds_strings;
+  }
   call::Target& target() const noexcept { return *store_; }
   void set_state(NodeState state);
   /// Whether the node's state refuses writes (if `is_write`) or reads.
@@ -71,6 +75,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
 
   call::Target* store_;
   const bool is_redis_;
+  bool holds_strings_;
   NodeState state_ = NodeState::Normal;
   std::deque<Waiting> backlog_;
   std::size_t backlog_bytes_ = 0;

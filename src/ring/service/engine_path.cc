@@ -17,6 +17,7 @@
 #include "ring/service/keyspace_requests.h"
 #include "ring/service/memcache_operation.h"
 #include "ring/service/redis_operation.h"
+#include "ring/service/store_scripts.h"
 #include "ring/stores/ring_time.h"
 
 namespace kvferry::convergence {
@@ -157,8 +158,9 @@ bool EnginePath::takes_plain(const call::Call& call, const redis::Request& reque
     return false;
   }
   const bool is_engine_scan = way.terms.is_cursor && routing_.databases.count != 0;
-  // A plain request to another node cannot name a database.
-  return is_engine_scan || request.database != 0 || follows_into_batch(call, way, replicas);
+  // A plain request to another node can name neither a database nor a script's caller.
+  return is_engine_scan || request.database != 0 || is_store_script(request, hub_.scripts()) ||
+         follows_into_batch(call, way, replicas);
 }
 
 bool EnginePath::takes_plain(const call::Call& call, const memcache::Request& request,
@@ -191,6 +193,7 @@ void EnginePath::send(call::Call& call, const redis::Request& request, const rin
       may_diverge ? ring::divergence_refusal(request)
                   : refusal_of(request, is_logged && terms.level != ring::Consistency::DcOne);
   refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
+  refusal = refusal.empty() ? release_refusal_of(request, hub_.scripts(), routing_) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
     return;
@@ -245,7 +248,7 @@ call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
 
 void EnginePath::send_whole(call::Call& call, const redis::Request& request, const ring::Way& way) {
   const Operation::Kind kind = kind_of(request, way.terms);
-  compose(request, kind);
+  compose(call.origin, request, kind);
   const bool is_script = request.command.key_rule == redis::KeyRule::Script;
   add_to_batch(is_script ? messages_.intercept(call) : call, kind, way);
 }
@@ -257,12 +260,13 @@ const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::
   }
   find_distinct_keys(request, places_, request_.keys);
   const Operation::Kind kind = kind_of(request, {.is_write = redis::changes_data(request)});
-  compose(request, kind);
+  compose(origin, request, kind);
   request_.kind = logged_kind(kind);
   return request_;
 }
 
-void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
+void EnginePath::compose(const call::Origin& origin, const redis::Request& request,
+                         Operation::Kind kind) {
   request_.wants_resp3 = request.version != resp::Version::Two && routing_.has_member_list &&
                          has_own_reply_types(request.command);
   if (request.database != 0) {
@@ -276,10 +280,14 @@ void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
       rest.remove_prefix(key.size());
     }
   }
-  request_.command =
-      kind == Operation::Kind::Overwrite
-          ? overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_)
-          : self_contained_command(request, hub_.scripts(), command_);
+  if (kind == Operation::Kind::Overwrite) {
+    request_.command =
+        overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_);
+  } else if (is_store_script(request, hub_.scripts())) {
+    request_.command = store_script_command(origin, request, hub_.scripts(), command_);
+  } else {
+    request_.command = self_contained_command(request, hub_.scripts(), command_);
+  }
 }
 
 void EnginePath::add_to_batch(call::Call& call, Operation::Kind kind, const ring::Way& way,

@@ -81,7 +81,7 @@ class EnginePath final : private call::ReplySink {
   bool doubts_nearest(const ring::Quorum::Terms& terms,
                       std::span<const ring::Replica> replicas) const;
   /// Completes request_, which has the plain keys of `request`.
-  void compose(const redis::Request& request, Operation::Kind kind);
+  void compose(const call::Origin& origin, const redis::Request& request, Operation::Kind kind);
   /// Sends a request whose plain keys are in request_.
   void send_whole(call::Call& call, const redis::Request& request, const ring::Way& way);
   /// Adds the keys and the command in request_ to a batch.

@@ -68,6 +68,7 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
                .hints = hub.hints()},
               settings_of(setup, loop.blocks().budget().limit_bytes()), plan.ring) {
   hub_.scripts().may_use_servers = false;
+  hub_.scripts().holds_strings = setup.store.pool == nullptr;
   follow(plan);
   hub_.set_runner(this, loop.mailbox());
 }
@@ -106,6 +107,7 @@ void EngineRunner::follow(const EnginePlan& plan) {
 void EngineRunner::on_routing(const Routing& routing) {
   store_->set_clock_correction(routing.clock_correction_ms);
   ScriptCatalog& catalog = hub_.scripts();
+  catalog.has_earlier_member = routing.releases == Routing::Releases::SomeEarlier;
   catalog.is_active = !routing.log_datacenter.empty();
   if (std::exchange(catalog.may_use_servers, routing.is_store_ready) != routing.is_store_ready) {
     scripts_.review();

@@ -53,7 +53,10 @@ class EngineRunner final : private EngineHost {
   void on_request(MessageType type, std::string_view payload, Responder respond);
   /// Applies a new plan: its ring, its peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
-  void relocate(const StorePlace& place) { store_->relocate(place); }
+  void relocate(const StorePlace& place) {
+    hub_.scripts().holds_strings = place.pool == nullptr;
+    store_->relocate(place);
+  }
   void retry_peers() { network_.retry_all(); }
   /// Hands the led ranges over, and then calls Hub::set_drained(). Requests are still served.
   void drain();

@@ -35,12 +35,14 @@ ScriptExchange::ScriptExchange(ScriptCatalog& catalog, const Engine& engine,
 
 void ScriptExchange::tick() {
   review();
-  environment_.after(catalog_.has_servers ? kScriptReviewInterval : kScriptNewsInterval,
+  environment_.after(catalog_.has_servers || catalog_.last_number() != 0 ? kScriptReviewInterval
+                                                                         : kScriptNewsInterval,
                      [this] { tick(); });
 }
 
 void ScriptExchange::review() {
-  if (!catalog_.is_active || !catalog_.has_servers) {
+  const bool has_nothing_to_pass_on = !catalog_.has_servers && catalog_.last_number() == 0;
+  if (!catalog_.is_active || has_nothing_to_pass_on) {
     return;
   }
   for (ScriptInstaller* const server : catalog_.servers) {

@@ -1,3 +1,3 @@
 kvferry_library(ring_stores
   DEPS base net memcache resp redis_commands http call placement backend pool
-       store local durable ring_model)
+       store script local durable ring_model)

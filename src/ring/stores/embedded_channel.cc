@@ -48,6 +48,7 @@ void EmbeddedChannel::send(std::string_view commands) {
     call::Call& call = *free_call_;
     call.sink = this;
     call.origin.started = loop_.now();
+    call.origin.is_from_engine = true;
     const std::size_t answered = waiting_.ends.size();
     const std::size_t size =
         commands.front() == '*' ? run_redis(commands, call) : run_memcached(commands, call);

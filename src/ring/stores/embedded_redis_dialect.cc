@@ -4,6 +4,7 @@
 #include "ring/model/key_name.h"
 #include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/strings/script_terms.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -54,7 +55,11 @@ class EmbeddedRedisDialect final : public Dialect {
   std::string_view append_client_command(std::string& out, std::string_view command,
                                          std::optional<std::uint64_t> /*cas*/,
                                          CommandNotes& notes) const override {
-    out += command;
+    if (is_script_command(command)) {
+      append_unlogged_script(out, command);
+    } else {
+      out += command;
+    }
     notes.shows_presence = has_command_name(command, "get");
     return {};
   }

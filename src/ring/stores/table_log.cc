@@ -7,6 +7,7 @@
 #include "ring/stores/strings/application.h"
 #include "ring/stores/strings/execution.h"
 #include "ring/stores/strings/peer_limit.h"
+#include "ring/stores/strings/script_terms.h"
 #include "ring/stores/table_store.h"
 
 namespace kvferry::convergence {
@@ -112,6 +113,10 @@ class TableStore::Pipeline final : public Items {
       }
     }
     for (StepCursor<Element> at(work.steps); at.next();) {
+      // A script may have written any key, so no record can be trusted.
+      const bool may_write_any =
+          !work.hard_state.empty() && is_script_command(at.element().command);
+      store_.must_drop_records_ = store_.must_drop_records_ || may_write_any;
       for (const auto& key : at.element().keys) {
         if (writes_key(at.element(), key) && store_.dialect_.can_store(key_name(key))) {
           store_.unsettled_keys_.emplace_back(key_name(key));
@@ -161,7 +166,8 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
         work_(work),
         done_(std::move(done)),
         pipeline_(store),
-        execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals)),
+        execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals),
+                   ScriptSetting::of(store.context_.options)),
         unsent_(work.steps),
         answered_(work.steps),
         has_unsent_(unsent_.next()) {}
@@ -267,7 +273,8 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
     std::make_shared<Rounds>(*this, work, std::move(refusals), std::move(done))->send();
     return;
   }
-  StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refusals));
+  StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refusals),
+                            ScriptSetting::of(context_.options));
   execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
   items->set_isolated(false);
   if (!work.hard_state.empty()) {

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "ring/stores/strings/script_terms.h"
 #include "ring/stores/values.h"
 
 namespace kvferry::convergence {
@@ -329,9 +330,9 @@ void TableStore::discard_items(std::span<const std::string> keys) {
   send_commands(keys.size(), [](Replies) {});
 }
 
-std::optional<std::string> TableStore::replay_form(std::string_view /*command*/,
+std::optional<std::string> TableStore::replay_form(std::string_view command,
                                                    std::string_view /*reply*/) const {
-  return std::nullopt;
+  return is_script_command(command) ? std::optional(std::string(kUnrepeatable)) : std::nullopt;
 }
 
 void TableStore::load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) {

@@ -7,7 +7,7 @@ target_sources(kvf_embed PUBLIC FILE_SET public TYPE HEADERS BASE_DIRS "${PROJEC
 # The installed library is one archive of the objects that this module and all earlier ones have compiled.
 get_property(libraries GLOBAL PROPERTY KVFERRY_COMPILED_LIBRARIES)
 list(TRANSFORM libraries REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>" OUTPUT_VARIABLE objects)
-add_library(kvferry_archive STATIC ${objects})
+add_library(kvferry_archive STATIC ${objects} ${KVFERRY_SCRIPT_LUA_OBJECT})
 add_dependencies(kvferry_archive ${libraries})
 set_target_properties(kvferry_archive PROPERTIES OUTPUT_NAME kvferry LINKER_LANGUAGE CXX)
 

@@ -3,5 +3,5 @@ if(NOT KVFERRY_HAS_ROCKSDB)
 endif()
 kvferry_library(durable
   EXCLUDE ${unused}
-  DEPS base net memcache resp redis_commands call watch store request local
+  DEPS base net memcache resp redis_commands call watch pubsub store script request local
   LIBS PkgConfig::xxhash kvf_rocksdb_api)

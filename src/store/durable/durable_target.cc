@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 
+#include "core/call/client_rules.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
@@ -41,7 +43,8 @@ Path path_for(const memcache::Request& request) {
 }
 
 Path path_for(const redis::Command& command) {
-  if ((command.flags & redis::kReadonly) == 0) {
+  // Only the executor has the store's scripts.
+  if ((command.flags & redis::kReadonly) == 0 || command.key_rule == redis::KeyRule::Script) {
     return Path::Executor;
   }
   return command.id == redis::Id::Keys ? Path::Listings : Path::Lookups;
@@ -102,6 +105,7 @@ class DurableTarget::Core final : private call::BodySink {
     Exchange exchange =
         redis_exchange(call, Exchange::Kind::Command, request.version, request.bytes);
     exchange.path = path_for(request.command);
+    prepare_scripts(request.command, exchange);
     if (!request.is_complete()) {
       begin_upload(std::move(exchange));
       return;
@@ -132,6 +136,7 @@ class DurableTarget::Core final : private call::BodySink {
     exchange.watches = std::move(watches);
     exchange.request.reserve(block.bytes.size());
     for (const redis::QueuedCommand& queued : block.commands) {
+      prepare_scripts(*queued.command, exchange);
       if (is_publication(*queued.command)) {
         exchange.publications.push_back({.command = queued.command,
                                          .request_at = exchange.request.size(),
@@ -163,6 +168,14 @@ class DurableTarget::Core final : private call::BodySink {
  private:
   bool is_publication(const redis::Command& command) const {
     return context_.hub != nullptr && (command.flags & redis::kPubSub) != 0;
+  }
+
+  void prepare_scripts(const redis::Command& command, Exchange& exchange) const {
+    if (command.key_rule == redis::KeyRule::Script && exchange.scripts == nullptr) [[unlikely]] {
+      exchange.scripts = std::make_unique<Exchange::Scripts>(
+          Exchange::Scripts{.rules = std::string(call::script_rules_of(exchange.call->origin)),
+                            .subscriptions = hub() == nullptr ? nullptr : hub()->shared_counts()});
+    }
   }
 
   std::size_t reply_bytes_max() const {

@@ -23,6 +23,18 @@ void run_watch(Exchange& exchange, Workspace& workspace) {
   exchange.reply = "+OK\r\n";
 }
 
+script::Caller begin_scripts(Exchange& exchange) {
+  Exchange::Scripts* const scripts = exchange.scripts.get();
+  if (scripts == nullptr) {
+    return {.version = exchange.version};
+  }
+  scripts->messages.clear();
+  return {.version = exchange.version,
+          .rules = scripts->rules,
+          .subscriptions = scripts->subscriptions.get(),
+          .messages = &scripts->messages};
+}
+
 void run_commands(Exchange& exchange, Workspace& workspace) {
   resp::ReplyWriter reply(exchange.version, exchange.reply);
   reply.set_limit(exchange.reply_bytes_max);
@@ -35,16 +47,22 @@ void run_commands(Exchange& exchange, Workspace& workspace) {
   if (is_transaction) {
     reply.array(exchange.command_count);
   }
+  const script::Caller caller = begin_scripts(exchange);
   auto publication = exchange.publications.begin();
   bool is_refused = false;
   std::size_t at = 0;
   for (std::size_t i = 0; i < exchange.command_count && !workspace.has_fault(); ++i) {
+    if (exchange.reply.size() > exchange.reply_bytes_max && exchange.scripts != nullptr) {
+      reply.bulk({});  // This marks the reply as cut, which a script's own reply does not.
+      break;
+    }
     if (publication != exchange.publications.end() && publication->request_at == at) {
       publication->reply_at = exchange.reply.size();
+      publication->earlier_message_bytes = caller.messages == nullptr ? 0 : caller.messages->size();
       at += publication->request_bytes;
       ++publication;
     } else {
-      at += workspace.run_first(std::string_view(exchange.request).substr(at), reply,
+      at += workspace.run_first(std::string_view(exchange.request).substr(at), caller, reply,
                                 exchange.reply, is_refused);
     }
   }

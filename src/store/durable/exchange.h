@@ -14,6 +14,7 @@
 #include "core/call/call.h"
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/resp/reply_writer.h"
+#include "core/pubsub/subscription_counts.h"
 #include "store/durable/keyspace.h"
 #include "store/durable/reads/read_job.h"
 
@@ -35,6 +36,13 @@ struct Exchange {
     std::size_t request_at = 0;
     std::size_t request_bytes = 0;
     std::size_t reply_at = 0;
+    std::size_t earlier_message_bytes = 0;  // Scripts have published this much before it.
+  };
+  /// What the scripts of the request need, and what they publish.
+  struct Scripts {
+    std::string rules{};
+    std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions{};
+    std::string messages{};  // run_exchange() replaces them.
   };
 
   call::Call* call = nullptr;  // It is null once the call has been answered.
@@ -45,6 +53,7 @@ struct Exchange {
   std::size_t command_count = 1;
   std::size_t reply_bytes_max = 0;
   std::vector<Publication> publications{};
+  std::unique_ptr<Scripts> scripts{};  // It is null unless the request has a script.
   std::shared_ptr<Watches> watches{};
   std::size_t watch_index = 0;  // The place of a WATCH in Watches::by_command.
   std::uint64_t cursor = 0;     // The page of a dump.

@@ -37,13 +37,19 @@ void fail_exchange(Exchange& exchange, std::string_view reason, call::Failure fa
                                .failure = failure});
 }
 
-/// Runs the publish/subscribe commands of `exchange`, and puts their replies in their places.
+/// Runs the publish/subscribe commands of `exchange`, and puts their replies in their places. The
+/// messages of its scripts keep their order among them.
 void run_publications(Exchange& exchange, local::StoreHub& hub) {
   std::string merged;
   resp::ReplyWriter writer(exchange.version, merged);
   resp::RequestParser parser({.stream_bytes_min = exchange.request.size() + 1});
   std::size_t copied = 0;
+  const std::string_view messages =
+      exchange.scripts == nullptr ? std::string_view() : exchange.scripts->messages;
+  std::size_t published = 0;
   for (const Exchange::Publication& each : exchange.publications) {
+    hub.publish_all(messages.substr(published, each.earlier_message_bytes - published));
+    published = each.earlier_message_bytes;
     merged.append(exchange.reply, copied, each.reply_at - copied);
     copied = each.reply_at;
     const auto parsed = parser.parse(
@@ -52,6 +58,7 @@ void run_publications(Exchange& exchange, local::StoreHub& hub) {
     const call::Failure failure = hub.run(*each.command, parsed.value().args, writer);
     exchange.failure = exchange.kind == Exchange::Kind::Command ? failure : call::Failure{};
   }
+  hub.publish_all(messages.substr(published));
   merged.append(exchange.reply, copied);
   exchange.reply.swap(merged);
 }
@@ -235,7 +242,9 @@ void Lane::report_blocking() {
 }
 
 void Lane::answer(Exchange& exchange) {
-  if (!exchange.publications.empty() && !exchange.is_aborted) {
+  const bool has_messages =
+      exchange.scripts != nullptr && !exchange.scripts->messages.empty() && context_.hub != nullptr;
+  if ((has_messages || !exchange.publications.empty()) && !exchange.is_aborted) {
     run_publications(exchange, *context_.hub);
   }
   const std::string& reply = exchange.reply;

@@ -50,7 +50,8 @@ class Transaction {
   // Commands of clients.
 
   /// Runs one complete Redis command, given as an array of bulk strings, as the embedded store
-  /// would. Appends its reply in RESP2. Transactions and publish/subscribe are unknown here.
+  /// would. Appends its reply in RESP2. Transactions and publish/subscribe are unknown here, and
+  /// a script must have the form of store/script/ring_form.h.
   virtual void run_redis(std::string_view command, std::string& reply) = 0;
   /// The same for the words of a command.
   virtual void run_redis_words(std::span<const std::string_view> words, std::string& reply) = 0;

@@ -18,6 +18,7 @@ namespace {
 
 using memcache::Command;
 using memcache::ReplyCode;
+using Outcome = local::StoreCommands::Outcome;
 
 /// The listener has applied its own limits, and the whole command is at hand.
 constexpr resp::ParserLimits kWholeRedisCommands{
@@ -53,11 +54,13 @@ Scratch::Need need_of(Command command) {
 
 }  // namespace
 
-Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max)
+Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log)
     : Keyspace(overlay, item_bytes_max),
       scratch_(*this, item_bytes_max),
       memcached_(scratch_.store(), budget_, {}),
       redis_(scratch_.store(), &memcached_.stats()),
+      shared_scripts_{.cache = redis::ScriptCache(), .log = &log},
+      scripts_(shared_scripts_, item_bytes_max),
       redis_parser_(kWholeRedisCommands) {}
 
 void Workspace::trim() {
@@ -75,11 +78,39 @@ resp::RequestRun Workspace::parse_redis(std::string_view bytes) {
   return {.args = {}, .size_bytes = bytes.size()};
 }
 
-std::size_t Workspace::run_first(std::string_view bytes, resp::ReplyWriter& reply,
-                                 const std::string& text, bool& is_refused) {
-  const resp::RequestRun run = parse_redis(bytes);
-  is_refused = !run_command(run.args, reply, text);
-  return run.size_bytes;
+std::size_t Workspace::run_first(std::string_view bytes, const script::Caller& caller,
+                                 resp::ReplyWriter& reply, std::string& text, bool& is_refused) {
+  const resp::RequestRun parsed = parse_redis(bytes);
+  const Outcome outcome = run_command(parsed.args, reply, text);
+  if (outcome == Outcome::Script) [[unlikely]] {
+    run_script(parsed.args, caller, text);
+  }
+  is_refused = outcome == Outcome::Refused;
+  return parsed.size_bytes;
+}
+
+void Workspace::run_script(script::Words words, const script::Caller& caller, std::string& text) {
+  switch (scripts_.run(words, caller, *this, text)) {
+    case script::Runner::Outcome::Answered:
+      break;
+    case script::Runner::Outcome::Interrupted:
+      resp::ReplyWriter(caller.version, text).error(kNotRunError);
+      break;
+    case script::Runner::Outcome::Flushed:
+      // Only the end of the whole job can undo a flush.
+      fail(Fault::TooLarge,
+           "the script was stopped at its limit of time or memory, and the request has changed "
+           "nothing; divide its work");
+      break;
+  }
+}
+
+void Workspace::restore(std::string_view key, const std::optional<Item>& item) {
+  if (item) {
+    put_item(key, *item);
+  } else {
+    remove_item(key);
+  }
 }
 
 bool Workspace::add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply) {
@@ -140,26 +171,24 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
   }
 }
 
-/// Returns false if the command was refused.
-bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
-                            const std::string& text) {
-  using Outcome = local::StoreCommands::Outcome;
+Outcome Workspace::run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
+                               const std::string& text) {
   if (args.empty()) {
     reply.error("ERR kvferry: the command is malformed");
-    return false;
+    return Outcome::Refused;
   }
   keys_.clear();
   const redis::Command& command = local::StoreCommands::list_keys(args, keys_);
   if (keys_.empty() && run_keyspace_command(*this, command, args, reply)) {
-    return true;
+    return Outcome::Answered;
   }
   if (run_in_place(command, args, reply)) {
-    return true;
+    return Outcome::Answered;
   }
   if (has_fault() ||
       !scratch_.load(keys_, need_of(command, args), base::Instant::from_millis(now_ms()))) {
     reply.error(kNotRunError);
-    return false;
+    return Outcome::Refused;
   }
   const std::size_t reply_at = text.size();
   const Outcome outcome = redis_.run(args, now_ms(), reply);
@@ -174,7 +203,7 @@ bool Workspace::run_command(std::span<const std::string_view> args, resp::ReplyW
     redis::append_unknown_command(args, error);
     reply.error(error);
   }
-  return outcome != Outcome::Refused;
+  return outcome;
 }
 
 void Workspace::run_redis(std::string_view command, std::string& reply) {
@@ -184,7 +213,9 @@ void Workspace::run_redis(std::string_view command, std::string& reply) {
 void Workspace::run_redis_words(std::span<const std::string_view> words, std::string& reply) {
   resp::ReplyWriter writer(resp::Version::Two, reply);
   writer.set_limit(reply.size() + kJobBytesMax);
-  run_command(words, writer, reply);
+  if (run_command(words, writer, reply) == Outcome::Script) [[unlikely]] {
+    run_script(words, {.is_ring = true}, reply);
+  }
   if (writer.is_cut()) {
     fail(Fault::TooLarge);
   }

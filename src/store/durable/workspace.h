@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -20,14 +21,16 @@
 #include "store/durable/scratch.h"
 #include "store/local/redis/store_commands.h"
 #include "store/local/store_target.h"
+#include "store/script/runner.h"
 
 namespace kvferry::durable {
 
 // NOLINTNEXTLINE(cppcoreguidelines-virtual-class-destructor): the class is final
-class Workspace final : public Keyspace, private call::ReplySink {
+class Workspace final : public Keyspace, private call::ReplySink, private script::Storage {
  public:
-  /// `overlay` must outlive the workspace. Run commands only between begin_job() and end_job().
-  Workspace(Overlay& overlay, std::size_t item_bytes_max);
+  /// `overlay` and `log` must outlive the workspace. Run commands only between begin_job() and
+  /// end_job().
+  Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log);
 
   const Policy& policy() const noexcept { return policy_; }
   void set_policy(const Policy& policy) noexcept { policy_ = policy; }
@@ -37,8 +40,9 @@ class Workspace final : public Keyspace, private call::ReplySink {
 
   /// Runs the first Redis command of `bytes`, and returns its size. `reply` must append to `text`.
   /// `is_refused` becomes true if the reply is an error about a limit that Redis does not have.
-  std::size_t run_first(std::string_view bytes, resp::ReplyWriter& reply, const std::string& text,
-                        bool& is_refused);
+  /// `caller` is needed only for a script.
+  std::size_t run_first(std::string_view bytes, const script::Caller& caller,
+                        resp::ReplyWriter& reply, std::string& text, bool& is_refused);
   /// Starts to watch the keys of a WATCH command.
   std::vector<WatchedKey> watch_keys(std::string_view command);
   /// Runs a memcached request, and returns the code of its reply. A dump appends only the page at
@@ -60,18 +64,31 @@ class Workspace final : public Keyspace, private call::ReplySink {
   bool run_in_place(const redis::Command& command, std::span<const std::string_view> args,
                     resp::ReplyWriter& reply);
   bool add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply);
-  bool run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
-                   const std::string& text);
+  local::StoreCommands::Outcome run_command(std::span<const std::string_view> args,
+                                            resp::ReplyWriter& reply, const std::string& text);
+  void run_script(script::Words words, const script::Caller& caller, std::string& text);
   memcache::ReplyCode run_on_scratch(const memcache::Request& request, std::string& reply);
   memcache::ReplyCode run_dump(const memcache::Request& request, std::uint64_t& cursor,
                                std::string& reply);
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+
+  // script::Storage. A job has the database to itself, so only a fault interrupts a script.
+  bool admit(const redis::Command& /*command*/, script::Words /*keys*/) override {
+    return !has_fault();
+  }
+  void run(script::Words words, resp::ReplyWriter& reply, const std::string& text) override {
+    run_command(words, reply, text);
+  }
+  std::optional<Item> find(std::string_view key) override { return find_item(key); }
+  void restore(std::string_view key, const std::optional<Item>& item) override;
 
   Policy policy_;
   Scratch scratch_;
   base::MemoryBudget budget_{0};
   local::StoreTarget memcached_;
   local::StoreCommands redis_;
+  script::Shared shared_scripts_;
+  script::Runner scripts_;
   resp::RequestParser redis_parser_;
   std::vector<std::string_view> keys_;
   // These receive the reply of `memcached_`.

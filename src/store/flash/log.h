@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "core/base/result.h"
@@ -74,6 +75,8 @@ class Log {
   bool is_current(const Location& location) const noexcept;
   /// Returns a number that changes whenever entries that were in use stop being current.
   std::uint32_t drop_count() const noexcept;
+  /// Reads `entry` into `buffer` and waits for the disk, which a Reader never does.
+  Fetched read_blocking(const Entry& entry, std::string& buffer);
   /// Reports that no item refers to `entry` any more.
   void release(const Entry& entry) noexcept;
 

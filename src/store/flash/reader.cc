@@ -90,6 +90,12 @@ base::Result<std::unique_ptr<Reader>> Reader::create(Log& log, const ReaderOptio
   return std::make_unique<Reader>(std::move(state));
 }
 
+Fetched Log::read_blocking(const Entry& entry, std::string& buffer) {
+  buffer.resize(stored_bytes(entry));
+  const ReadOutcome outcome = read_fully(parts_->disk.files().extent_of(entry.location), buffer);
+  return parts_->disk.verify(entry, buffer, outcome.error);
+}
+
 Reader::Reader(std::unique_ptr<State> state) : state_(std::move(state)) {}
 
 Reader::~Reader() {

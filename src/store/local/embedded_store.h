@@ -21,7 +21,7 @@ class EmbeddedStore final : public call::Target {
   EmbeddedStore(store::Store& store, base::MemoryBudget& budget, const StoreTargetOptions& options,
                 StoreHub* hub)
       : memcache_(store, budget, options),
-        redis_(store, budget, hub, options.clock, &memcache_.stats()) {}
+        redis_(store, budget, hub, options.clock, &memcache_.stats(), options.scripts) {}
 
   void send(call::Call& call, const memcache::Request& request) override {
     memcache_.send(call, request);

@@ -1,12 +1,18 @@
 #include "store/local/redis_store_target.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
+#include "core/base/check.h"
+#include "core/call/client_rules.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/redis_answers.h"
+#include "store/local/redis/script_storage.h"
+#include "store/script/runner.h"
 
 namespace kvferry::local {
 
@@ -19,6 +25,12 @@ constexpr std::string_view kOneDatabaseError =
 const StoreClock& default_store_clock() {
   static const StoreClock kClock;
   return kClock;
+}
+
+void write_unknown_command(std::span<const std::string_view> args, resp::ReplyWriter& reply) {
+  std::string error;
+  redis::append_unknown_command(args, error);
+  reply.error(error);
 }
 
 /// The keys that a client watches.
@@ -52,30 +64,82 @@ class StorePin final : public call::RedisPin {
 
 }  // namespace
 
+struct RedisStoreTarget::Scripts {
+  Scripts(script::Shared* shared, std::size_t item_bytes_max)
+      : runner(shared == nullptr ? own : *shared, item_bytes_max) {}
+
+  script::Shared own;
+  script::Runner runner;
+  std::string messages;
+  std::string value;
+};
+
 RedisStoreTarget::RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget,
-                                   StoreHub* hub, const StoreClock* clock, StoreCommandStats* stats)
+                                   StoreHub* hub, const StoreClock* clock, StoreCommandStats* stats,
+                                   script::Shared* scripts)
     : store_(store),
       budget_(budget),
       clock_(clock == nullptr ? default_store_clock() : *clock),
       commands_(store, stats),
-      hub_(hub) {}
+      hub_(hub),
+      scripts_(std::make_unique<Scripts>(scripts, store.config().item_bytes_max)) {}
 
-call::Failure RedisStoreTarget::run(const redis::Command& command,
-                                    std::span<const std::string_view> args, std::int64_t now_ms,
-                                    resp::ReplyWriter& reply) {
-  if (hub_ != nullptr && (command.flags & redis::kPubSub) != 0) [[unlikely]] {
-    return hub_->run(command, args, reply);
+RedisStoreTarget::~RedisStoreTarget() = default;
+
+call::Failure RedisStoreTarget::run(const call::Origin& origin, const redis::Request& request,
+                                    std::int64_t now_ms, resp::ReplyWriter& reply) {
+  if (hub_ != nullptr && (request.command.flags & redis::kPubSub) != 0) [[unlikely]] {
+    return hub_->run(request.command, request.args, reply);
   }
-  const StoreCommands::Outcome outcome = commands_.run(args, now_ms, reply);
+  const StoreCommands::Outcome outcome = commands_.run(request.args, now_ms, reply);
+  if (outcome == StoreCommands::Outcome::Answered) [[likely]] {
+    return {};
+  }
   if (outcome == StoreCommands::Outcome::Refused) {
     return call::not_sent(call::FailureKind::Rejected);
   }
-  if (outcome == StoreCommands::Outcome::Unknown) {
-    std::string error;
-    redis::append_unknown_command(args, error);
-    reply.error(error);
+  if (outcome == StoreCommands::Outcome::Script) {
+    run_script(origin, request.args, now_ms, reply, reply_);
+  } else {
+    write_unknown_command(request.args, reply);
   }
   return {};
+}
+
+void RedisStoreTarget::run_script(const call::Origin& origin,
+                                  std::span<const std::string_view> args, std::int64_t now_ms,
+                                  resp::ReplyWriter& reply, std::string& text) {
+  using Outcome = script::Runner::Outcome;
+  Scripts& scripts = *scripts_;
+  const script::Caller caller{
+      .is_ring = origin.is_from_engine,
+      .version = reply.version(),
+      .rules = call::script_rules_of(origin),
+      .subscriptions = hub_ == nullptr ? nullptr : hub_->shared_counts().get(),
+      .messages = &scripts.messages};
+  const std::size_t begin = text.size();
+  {
+    ScriptStorage storage(store_, commands_, now_ms, scripts.value);
+    storage.hold(script::Runner::declared_keys(args));
+    if (scripts.runner.run(args, caller, storage, text) == Outcome::Interrupted) {
+      storage.hold_all();
+      const Outcome outcome = scripts.runner.run(args, caller, storage, text);
+      KVF_CHECK(outcome != Outcome::Interrupted);
+    }
+  }
+  if (begin != 0 && begin > reply_bytes_max()) [[unlikely]] {
+    text.resize(begin);
+    reply.bulk({});  // This marks the transaction's reply as cut.
+  }
+  if (scripts.value.capacity() > kRedisReplyBytesKept) [[unlikely]] {
+    std::string().swap(scripts.value);
+  }
+  if (!scripts.messages.empty()) [[unlikely]] {
+    const std::string messages = std::exchange(scripts.messages, {});
+    if (hub_ != nullptr) {
+      hub_->publish_all(messages);
+    }
+  }
 }
 
 void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
@@ -84,7 +148,7 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   if (request.database != 0 && (request.command.flags & redis::kPubSub) == 0) [[unlikely]] {
     reply.error(kOneDatabaseError);
   } else if (request.is_complete()) {
-    failure = run(request.command, request.args, clock_.now_ms(), reply);
+    failure = run(call.origin, request, clock_.now_ms(), reply);
   } else {
     reply.error("ERR kvferry: the store takes no value that is streamed");
   }
@@ -96,8 +160,12 @@ std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> arg
   text.clear();
   resp::ReplyWriter reply(resp::Version::Two, text);
   reply.set_limit(reply_bytes_max());
-  // Passing no command keeps the request away from the publish/subscribe hub.
-  run(redis::unknown_command(), args, now_ms, reply);
+  const StoreCommands::Outcome outcome = commands_.run(args, now_ms, reply);
+  if (outcome == StoreCommands::Outcome::Script) {
+    run_script({.is_from_engine = true}, args, now_ms, reply, text);
+  } else if (outcome == StoreCommands::Outcome::Unknown) {
+    write_unknown_command(args, reply);
+  }
   if (reply.is_cut()) [[unlikely]] {
     text.clear();
     reply.error(cut_reply_error());
@@ -122,6 +190,9 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
   }
   redis::for_each_request(block, [&shards](const redis::Request& request) {
     StoreCommands::add_shards(request.args, shards);
+    if (request.command.key_rule == redis::KeyRule::Script) [[unlikely]] {
+      shards.add_all();  // The script may use keys that it has not declared.
+    }
     return true;
   });
   {
@@ -135,7 +206,7 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
     } else {
       reply.array(block.commands.size());
       redis::for_each_request(block, [&](const redis::Request& request) {
-        run(request.command, request.args, now, reply);
+        run(call.origin, request, now, reply);
         return true;
       });
     }

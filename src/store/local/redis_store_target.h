@@ -1,7 +1,8 @@
 // RedisStoreTarget: the embedded store as a target for Redis commands. It answers within send().
 //
-// Redis and memcached clients share the same items (store/local/redis/README.md). A transaction is
-// atomic for all other clients of both protocols, and does not run if a watched key has changed.
+// Redis and memcached clients share the same items (store/local/redis/README.md). A transaction or
+// a script is atomic for all other clients of both protocols. A transaction does not run if a
+// watched key has changed.
 //
 // A pin holds the watched keys of one client.
 //
@@ -11,6 +12,7 @@
 
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <string>
 
 #include "core/base/memory_budget.h"
@@ -20,6 +22,10 @@
 #include "store/local/redis/store_commands.h"
 #include "store/local/store_clock.h"
 #include "store/local/store_hub.h"
+
+namespace kvferry::script {
+struct Shared;
+}  // namespace kvferry::script
 
 namespace kvferry::local {
 
@@ -35,10 +41,12 @@ class RedisStoreTarget final : public call::Target {
   using call::Target::send;
   using Watches = std::list<store::KeyWatch>;
 
-  /// All arguments must outlive this object. A null hub disables publish/subscribe, and a null
-  /// clock selects one that tests cannot move.
+  /// All arguments must outlive this object. A null hub disables publish/subscribe, a null clock
+  /// selects one that tests cannot move, and null `scripts` give the target its own.
   RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget, StoreHub* hub = nullptr,
-                   const StoreClock* clock = nullptr, StoreCommandStats* stats = nullptr);
+                   const StoreClock* clock = nullptr, StoreCommandStats* stats = nullptr,
+                   script::Shared* scripts = nullptr);
+  ~RedisStoreTarget() override;
 
   void send(call::Call& call, const redis::Request& request) override;
   void execute(call::Call& call, const redis::Block& block) override;
@@ -47,8 +55,8 @@ class RedisStoreTarget final : public call::Target {
   /// Pins serve only WATCH, because the store has no blocking commands.
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
-  /// Runs a command on keys without a call, at a time that now_ms() has returned. Its reply in
-  /// RESP2 replaces `text`, and is returned. The store must have no flash tier.
+  /// Runs a ring's command on keys without a call, at a time that now_ms() has returned. Its reply
+  /// in RESP2 replaces `text`, and is returned. The store must have no flash tier.
   std::string_view run_now(std::span<const std::string_view> args, std::int64_t now_ms,
                            std::string& text);
   std::int64_t now_ms() const noexcept { return clock_.now_ms(); }
@@ -63,9 +71,14 @@ class RedisStoreTarget final : public call::Target {
   void execute_if_same(call::Call& call, const redis::Block& block, const Watches& watches);
 
  private:
-  /// Returns the failure that the written reply reports, if any.
-  call::Failure run(const redis::Command& command, std::span<const std::string_view> args,
-                    std::int64_t now_ms, resp::ReplyWriter& reply);
+  struct Scripts;
+
+  /// Returns the failure that the written reply reports, if any. `reply` must append to `reply_`.
+  call::Failure run(const call::Origin& origin, const redis::Request& request, std::int64_t now_ms,
+                    resp::ReplyWriter& reply);
+  /// `reply` must append to `text`.
+  void run_script(const call::Origin& origin, std::span<const std::string_view> args,
+                  std::int64_t now_ms, resp::ReplyWriter& reply, std::string& text);
   resp::ReplyWriter begin_reply(resp::Version version);
   std::size_t reply_bytes_max() const;
   std::string cut_reply_error() const;
@@ -77,6 +90,7 @@ class RedisStoreTarget final : public call::Target {
   StoreCommands commands_;
   StoreHub* hub_;
   std::string reply_;
+  std::unique_ptr<Scripts> scripts_;
 };
 
 }  // namespace kvferry::local

@@ -8,6 +8,7 @@
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/pubsub/pubsub_replies.h"
+#include "store/script/messages.h"
 
 namespace kvferry::local {
 
@@ -43,6 +44,14 @@ call::Failure StoreHub::run(const redis::Command& command, std::span<const std::
     pubsub::write_pubsub_reply(exchange_.shared_counts()->counts, command, args, reply);
   }
   return {};
+}
+
+void StoreHub::publish_all(std::string_view messages) {
+  std::string replies;
+  resp::ReplyWriter writer(resp::Version::Two, replies);
+  script::for_each_message(messages, [&](const redis::Command& command, script::Words words) {
+    run(command, words, writer);
+  });
 }
 
 call::Failure StoreHub::publish(ChannelKind kind, std::string_view channel,

@@ -46,6 +46,11 @@ class StoreHub final : public call::SubscriptionHub {
                    std::string_view name) override;
   void forget(call::Subscriber& subscriber) override;
 
+  /// Publishes the messages of a script (store/script/messages.h).
+  void publish_all(std::string_view messages);
+  const std::shared_ptr<pubsub::SharedSubscriptionCounts>& shared_counts() const {
+    return exchange_.shared_counts();
+  }
   const std::shared_ptr<pubsub::PubsubStats>& shared_stats() const { return stats_; }
 
  private:

@@ -28,6 +28,10 @@
 #include "store/local/store_events.h"
 #include "store/local/store_transfers.h"
 
+namespace kvferry::script {
+struct Shared;
+}  // namespace kvferry::script
+
 namespace kvferry::local {
 
 class FlashReads;
@@ -40,6 +44,7 @@ struct StoreTargetOptions {
   NearStores* near_stores = nullptr;  // flush_all flushes these too; may be null.
   const StoreClock* clock =
       nullptr;  // For Redis clients; null selects a clock that tests cannot move.
+  script::Shared* scripts = nullptr;  // For Redis clients; null gives the target its own.
 };
 
 class StoreTarget final : public call::Target {

@@ -1,10 +1,10 @@
-// ScriptCache keeps the bodies of the Lua scripts that a pool's clients have sent, by SHA1, so that
-// the proxy can load them into a server that lacks them.
+// ScriptCache keeps the bodies of the Lua scripts that clients have sent, by SHA1. A store runs
+// them from it, and a pool or a ring loads them into a server that lacks them.
 //
 // When the cache is full, it evicts the least recently used scripts. Its memory does not count
 // towards the budget for requests.
 //
-// Threads: any. The methods take a lock, so RedisScripts avoids calling them for every request.
+// Threads: any. The methods take a lock, so their users avoid calling them for every request.
 #pragma once
 
 #include <array>

@@ -27,11 +27,12 @@
 #include <string>
 #include <string_view>
 
+#include "core/acl/denial.h"
+#include "core/call/client_rules.h"
 #include "core/net/timer.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/request_parser.h"
 #include "core/takeover/client_state.h"
-#include "core/acl/denial.h"
 #include "proxy/front/output_limit.h"
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/redis/pipeline_window.h"
@@ -115,6 +116,11 @@ class RespClient final : public RespConnection {
     net::Timer timer;
     bool is_over = false;
   };
+  /// What the client's scripts may call.
+  struct ScriptRules {
+    call::ClientRules rules;
+    std::optional<std::uint64_t> user_changes;  // RespAccess::changes() when they were described.
+  };
   enum class Intake : std::uint8_t {
     Whole,    // No request has been consumed in part.
     Stream,   // A request is forwarded as it arrives.
@@ -156,6 +162,7 @@ class RespClient final : public RespConnection {
   bool may_exec();
   bool may_stay();
   acl::Denial find_denial(const redis::Command& command, Args args, std::uint32_t arg_count);
+  void attach_script_rules(call::Call& call);
   void deny(const redis::Command& command, Args args, const acl::Denial& denial);
 
   // CLIENT PAUSE and MONITOR: resp_console.cc.
@@ -202,6 +209,7 @@ class RespClient final : public RespConnection {
   std::unique_ptr<RespSubscriber> subscriber_;
   std::unique_ptr<Tracking> tracking_;
   std::unique_ptr<OutputWatch> output_watch_;
+  std::unique_ptr<ScriptRules> script_rules_;
   std::uint64_t rules_at_multi_ = 0;  // RespAccess::changes() at MULTI.
   std::uint64_t streamed_left_ = 0;   // Missing bytes of the streamed argument and its line end.
   std::string refusal_;               // The error for the request that is being discarded.

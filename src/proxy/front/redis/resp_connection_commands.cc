@@ -110,6 +110,9 @@ void RespClient::multi(ReplyWriter& reply) {
 void RespClient::exec(Args args, ReplyWriter& reply) {
   if (transaction().check_exec(is_in_multi() && may_exec(), reply)) {
     call::Call& call = make_call(redis::Id::Exec);
+    if (script_rules_ != nullptr) {
+      attach_script_rules(call);
+    }
     if (tracking_ != nullptr) {
       tracking_->on_exec(call);
     }

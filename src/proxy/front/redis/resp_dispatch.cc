@@ -127,6 +127,9 @@ void RespClient::run_in_transaction(const redis::Request& request) {
                                 .append(" is not allowed inside a transaction"));
     return;
   }
+  if (request.command.key_rule == redis::KeyRule::Script && script_rules_ == nullptr) {
+    script_rules_ = std::make_unique<ScriptRules>();  // EXEC then attaches them.
+  }
   has_pinned_ = has_pinned_ || options().transactions.mode == TransactionMode::Session;
   if (transaction_->queue(request) && tracking_ != nullptr) {
     tracking_->on_queued(request);
@@ -283,6 +286,9 @@ void RespClient::send(const redis::Request& request) {
 Call& RespClient::make_call_for(const redis::Request& request) {
   Call& call = make_call(request.command.id);
   keep_brief(call, request.bytes);
+  if (request.command.key_rule == redis::KeyRule::Script) [[unlikely]] {
+    attach_script_rules(call);
+  }
   if (tracking_ != nullptr) [[unlikely]] {
     tracking_->on_request(call, request);
   }

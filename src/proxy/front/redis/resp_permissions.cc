@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "core/acl/script_rules.h"
 #include "core/base/check.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -197,6 +198,22 @@ bool RespClient::may_exec() {
     KVF_CHECK(parsed.is_done());  // It was parsed when it was queued.
     return !find_denial(*queued.command, parsed.value().args, queued.arg_count);
   });
+}
+
+/// Lets the store that runs a script of `call` check the script's commands as find_denial() would.
+void RespClient::attach_script_rules(call::Call& call) {
+  if (script_rules_ == nullptr) {
+    script_rules_ = std::make_unique<ScriptRules>();
+  }
+  const RespAccess& access = login_.access();
+  if (std::exchange(script_rules_->user_changes, access.changes()) != access.changes()) {
+    static const CommandLimits kNoLimits;
+    const CommandLimits& limits = options().limits != nullptr ? *options().limits : kNoLimits;
+    script_rules_->rules.set(call.origin.client,
+                             acl::ScriptRules::describe(access.user(), limits.denied,
+                                                        may_administer() ? nullptr : &limits.open));
+  }
+  script_rules_->rules.attach(call.origin);
 }
 
 void RespClient::deny(const Command& command, Args args, const Denial& denial) {

@@ -18,10 +18,10 @@
 #include "core/base/intrusive_list.h"
 #include "core/call/call.h"
 #include "core/call/relay.h"
+#include "core/protocol/redis_commands/script_cache.h"
 #include "proxy/fanout/room.h"
 #include "proxy/pool/redis/redis_backend.h"
 #include "proxy/pool/redis/redis_scripts.h"
-#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::pool {
 

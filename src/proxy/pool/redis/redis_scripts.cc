@@ -201,9 +201,10 @@ void RedisScripts::on_run(const RedisScriptCall& answered) {
 
 std::string RedisScripts::spell_out(const Request& request) {
   std::string bytes;
-  const std::optional<redis::ScriptDigest> digest = script_use(request.command) == ScriptUse::EvalSha
-                                                 ? redis::ScriptDigest::parse(request.args[1])
-                                                 : std::nullopt;
+  const std::optional<redis::ScriptDigest> digest =
+      script_use(request.command) == ScriptUse::EvalSha
+          ? redis::ScriptDigest::parse(request.args[1])
+          : std::nullopt;
   const auto body = digest ? shared_.scripts.find(*digest) : nullptr;
   if (body != nullptr) {
     append_eval(request.command, request.args, *body, bytes);
@@ -224,8 +225,8 @@ bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
     note(request);
     const std::size_t begin = spelled.bytes.size();
     const redis::Command* command = &request.command;
-    const std::optional<redis::ScriptDigest> digest = script_use(*command) == ScriptUse::EvalSha
-                                                   ? redis::ScriptDigest::parse(request.args[1])
+    const std::optional<redis::ScriptDigest> digest =
+        script_use(*command) == ScriptUse::EvalSha ? redis::ScriptDigest::parse(request.args[1])
                                                    : std::nullopt;
     // Only a script's first use becomes EVAL, which loads it for the later ones.
     const bool is_new = digest && std::ranges::find(done, *digest) == done.end();

@@ -10,9 +10,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/protocol/redis_commands/script_cache.h"
 #include "proxy/pool/redis/agreed_info.h"
 #include "proxy/pool/redis/scan_positions.h"
-#include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::pool {
 

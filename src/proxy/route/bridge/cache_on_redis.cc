@@ -6,8 +6,8 @@
 #include "core/base/instant.h"
 #include "core/base/number_text.h"
 #include "core/protocol/memcache/reply_lines.h"
-#include "core/request/redis_type.h"
 #include "core/protocol/redis_commands/script_cache.h"
+#include "core/request/redis_type.h"
 
 namespace kvferry::route {
 

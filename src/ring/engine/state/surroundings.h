@@ -28,6 +28,9 @@ std::uint64_t state_owner_of(NodeId node, const ring::RingOptions& options);
 
 /// What the workers need to know to route requests.
 struct Routing {
+  /// What this node knows of the other members' releases. Current ones speak protocol 4.
+  enum class Releases : std::uint8_t { Unknown, SomeEarlier, Current };
+
   Phase phase = Phase::Starting;
   /// In phase Starting, whether requests go to the engine, which fails them, instead of waiting.
   bool refuses_requests = false;
@@ -41,6 +44,7 @@ struct Routing {
   bool is_store_ready = false;   // The store is open, and belongs to this ring.
   bool is_up_to_date = false;    // It also follows or leads the log of each own range.
   bool has_member_list = false;  // All members therefore speak protocol 3.
+  Releases releases = Releases::Unknown;
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;

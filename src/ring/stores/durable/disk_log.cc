@@ -64,8 +64,11 @@ class DiskItems final : public Items {
 
 }  // namespace
 
-DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis)
-    : is_redis_(is_redis), steps_(work.steps.begin(), work.steps.end()), work_(work) {
+DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis, ScriptSetting scripts)
+    : is_redis_(is_redis),
+      scripts_(std::move(scripts)),
+      steps_(work.steps.begin(), work.steps.end()),
+      work_(work) {
   std::size_t size = work.hard_state.size();
   for (const LogStep& step : steps_) {
     size += step.bytes.size();
@@ -96,7 +99,7 @@ Refusals DiskLogWork::refusals() const {
     const CommandPlan::Change change =
         planner.plan(at.element().command, kInitialCas, is_write).change;
     const bool is_allowed =
-        allowed_ == Allowed::All || change == CommandPlan::Change::None ||
+        allowed_ == Allowed::All || !is_write || change == CommandPlan::Change::None ||
         (allowed_ == Allowed::ReadsAndDeletes && change == CommandPlan::Change::Deletes);
     return is_allowed ? std::string_view() : error_;
   });
@@ -105,7 +108,7 @@ Refusals DiskLogWork::refusals() const {
 LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
   DiskItems items(transaction);
   transaction.limit_items_for_peers(work_.peer_item_bytes_max);
-  StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals());
+  StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals(), scripts_);
   culprit_.reset();
   execution.run_all(items, [&](const StringExecution::Cursor& at) {
     if (transaction.has_fault()) {

@@ -15,6 +15,7 @@
 
 #include "ring/model/store.h"
 #include "ring/stores/strings/refusals.h"
+#include "ring/stores/strings/script_terms.h"
 #include "store/durable/transaction.h"
 
 namespace kvferry::convergence {
@@ -25,7 +26,7 @@ inline constexpr std::size_t kUnreadableRequestsMax = 16;
 class DiskLogWork {
  public:
   /// Copies `work`, because a job can outlive the engine.
-  DiskLogWork(const LogWork& work, bool is_redis);
+  DiskLogWork(const LogWork& work, bool is_redis, ScriptSetting scripts = {});
   DiskLogWork(const DiskLogWork&) = delete;
   DiskLogWork& operator=(const DiskLogWork&) = delete;
   ~DiskLogWork() = default;
@@ -46,6 +47,7 @@ class DiskLogWork {
   Refusals refusals() const;
 
   const bool is_redis_;
+  const ScriptSetting scripts_;
   std::string bytes_;
   std::vector<LogStep> steps_;
   LogWork work_;

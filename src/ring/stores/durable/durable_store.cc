@@ -16,6 +16,7 @@
 #include "ring/stores/durable/replica_jobs.h"
 #include "ring/stores/durable/segment_runs.h"
 #include "ring/stores/server_store.h"
+#include "ring/stores/strings/script_terms.h"
 #include "store/durable/database.h"
 #include "store/durable/layout.h"
 
@@ -76,16 +77,17 @@ class DurableStore final : public ServerStore {
                              .set_expiry = expiry});
         });
   }
-  std::optional<std::string> replay_form(std::string_view /*command*/,
+  std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view /*reply*/) const override {
-    return std::nullopt;
+    return is_script_command(command) ? std::optional(std::string(kUnrepeatable)) : std::nullopt;
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {
     if (!work.hard_state.empty()) {
       refresh_state();
     }
-    submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis),
+    submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis,
+                                                   ScriptSetting::of(context_.options)),
                      std::move(done));
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {

@@ -111,6 +111,8 @@ class ScriptCatalog {
   std::atomic<bool> forbids_listing{false};  // They refuse FUNCTION LIST.
   /// False until the engine has accepted the store, so that a foreign one keeps its libraries.
   bool may_use_servers = true;
+  std::atomic<bool> holds_strings{false};       // The store is an embedded or a durable one.
+  std::atomic<bool> has_earlier_member{false};  // See Routing::Releases.
   LibrarySet libraries;
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 

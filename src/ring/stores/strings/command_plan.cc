@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "core/base/instant.h"
 #include "core/protocol/memcache/effect.h"
@@ -11,8 +12,10 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/strings/script_terms.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -30,6 +33,11 @@ void plan_redis_set(std::span<const std::string_view> words, CommandPlan& plan) 
   if (has("nx") || has("xx")) {
     plan.proof = has("nx") && has("get") ? CommandPlan::Proof::Null : CommandPlan::Proof::NotNull;
   }
+}
+
+/// The first letter rules out nearly all other commands at little cost.
+bool is_script(std::string_view name, std::string_view text) {
+  return !name.empty() && resp::small_letter(name.front()) == 'e' && is_script_command(text);
 }
 
 /// The store itself refuses a command that it lacks, or that has too few words.
@@ -151,6 +159,8 @@ CommandPlan CommandPlanner::plan(std::string_view text, std::optional<std::uint6
     text_ = text;
     if (!resp::split_words(text, words_) || words_.empty()) {
       plan.error = kMalformedCommandError;
+    } else if (is_script(words_.front(), text)) [[unlikely]] {
+      plan.change = CommandPlan::Change::Scripted;
     } else if (needs_change) {
       plan_redis_change(words_, plan);
     }
@@ -173,6 +183,14 @@ CommandPlan CommandPlanner::plan(std::string_view text, std::optional<std::uint6
     plan.expiry = (from + exptime) * base::kMillisPerSecond;
   }
   return plan;
+}
+
+void CommandPlanner::append_word(std::string word) {
+  appended_word_ = std::move(word);
+  words_.emplace_back(appended_word_);
+  adapted_.clear();
+  resp::append_request(words_, adapted_);
+  text_ = adapted_;
 }
 
 bool CommandPlanner::proves_change(const CommandPlan& plan, std::string_view reply) const {

@@ -23,6 +23,7 @@ struct CommandPlan {
     Computes,  // Only the store knows the new values.
     Edits,     // It changes a part of a value, and keeps the expiry.
     Touches,   // It changes only the expiry or the lease.
+    Scripted,  // The store's reply reports the changes; see store/script/ring_form.h.
   };
   /// The replies, other than errors, which show that the change has happened.
   enum class Proof : std::uint8_t { Any, NotZero, Null, NotNull, Stored, Found };
@@ -61,6 +62,8 @@ class CommandPlanner {
   /// Plans any bytes. A CAS condition is decided against `cas`. Unless `needs_change` is set, the
   /// plan may leave out what the command changes.
   CommandPlan plan(std::string_view text, std::optional<std::uint64_t> cas, bool needs_change);
+  /// Appends a word to the Redis command of the last plan.
+  void append_word(std::string word);
   /// Returns the command of the last plan, as the store must receive it.
   StoreCommand command() const noexcept { return {.text = text_, .words = words_}; }
   bool proves_change(const CommandPlan& plan, std::string_view reply) const;
@@ -72,6 +75,7 @@ class CommandPlanner {
   std::string_view text_;
   std::vector<std::string_view> words_;
   std::string adapted_;
+  std::string appended_word_;
 };
 
 }  // namespace kvferry::convergence

@@ -8,7 +8,7 @@
 namespace kvferry::convergence {
 namespace {
 
-/// Whether the request's key is only a stand-in. The store itself refuses a script.
+/// Whether the request's key is only a stand-in. The store itself checks a script's keys.
 bool needs_no_key(std::string_view text) {
   std::vector<std::string_view> words;
   if (!resp::split_words(text, words) || words.empty()) {
@@ -22,8 +22,11 @@ bool needs_no_key(std::string_view text) {
 }  // namespace
 
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
-                                 Refusals refusals)
-    : work_(work), refusals_(std::move(refusals)), planner_(is_redis, now_ms) {
+                                 Refusals refusals, ScriptSetting scripts)
+    : work_(work),
+      refusals_(std::move(refusals)),
+      scripts_(std::move(scripts)),
+      planner_(is_redis, now_ms) {
   result_.steps.resize(work.steps.size());
 }
 
@@ -31,7 +34,19 @@ CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
   if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
     return {.error = refusal->second};
   }
-  const LogRequest& request = at.element();
+  const CommandPlan plan = plan_command(at.element(), items);
+  if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
+    if (scripts_.has_earlier_member) {
+      static const std::string kRefusal = "-" + std::string(script::kEarlierReleaseError) + "\r\n";
+      return {.error = kRefusal};
+    }
+    const bool is_read = at.element().kind == LogRequest::Kind::Read;
+    planner_.append_word(logged_script_terms(work_, scripts_, is_read));
+  }
+  return plan;
+}
+
+CommandPlan StringExecution::plan_command(const LogRequest& request, Items& items) {
   const Dialect& dialect = planner_.dialect();
   const bool is_write = request.kind != LogRequest::Kind::Read;
   const auto is_storable = [&dialect](std::string_view key) { return dialect.can_store(key); };
@@ -76,6 +91,10 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
   const Expiry before =
       plan.probes_before() ? items.probe(request.keys.front(), false, kAbsent).expiry : kPersistent;
   const std::string_view reply = items.run(planner_.command());
+  if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
+    record_script(at, reply, items);
+    return;
+  }
   std::uint64_t cas = kInitialCas;
   if (planner_.is_redis()) {
     replies.put(reply);
@@ -107,8 +126,34 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
     effect_.keys.front() = {.name = key, .expiry = before};
     effect_.command = request.command;
     if (plan.change == CommandPlan::Change::Repeats || describe_change(plan, after, reply)) {
-      record_change(at, {at.version(), cas, expiry_seconds_of(after.expiry)}, items);
+      record_change(at, {at.version(), cas, expiry_seconds_of(after.expiry)},
+                    request.is_joined || request.keys.size() > 1, items);
     }
+  }
+}
+
+/// Each changed key gets one effect, which has its final value.
+void StringExecution::record_script(const Cursor& at, std::string_view report, Items& items) {
+  const Dialect& dialect = planner_.dialect();
+  Encoder(result_.steps[at.step()].replies).put(script::read_report(report, changes_));
+  effect_.keys.resize(1);
+  for (const auto& [key, item] : changes_) {
+    if (!dialect.can_store(key)) {
+      continue;  // The store has refused to delete it.
+    }
+    Expiry expiry = kAbsent;
+    text_.clear();
+    if (item) {
+      expiry = item->expiry_ms == 0 ? kPersistent : item->expiry_ms;
+      dialect.append_set(text_, key, {.expiry = expiry, .bytes = item->value});
+    } else {
+      dialect.append_delete(text_, key);
+    }
+    effect_.kind = Effect::Kind::Overwrite;
+    effect_.keys.front() = {.name = key};
+    effect_.command = text_;
+    record_change(at, {at.version(), kInitialCas, expiry_seconds_of(expiry)},
+                  at.element().is_joined || changes_.size() > 1, items);
   }
 }
 
@@ -168,13 +213,14 @@ void StringExecution::describe_edit(const CommandPlan& plan, const Probed& after
   }
 }
 
-void StringExecution::record_change(const Cursor& at, const TableEntry& entry, Items& items) {
+void StringExecution::record_change(const Cursor& at, const TableEntry& entry, bool is_joined,
+                                    Items& items) {
   EffectKey& key = effect_.keys.front();
   key.version = items.swap_record(key.name, entry).value_or(TableEntry{}).version;
   if (!planner_.is_redis()) {
     effect_.note = {reinterpret_cast<const char*>(&entry.cas), sizeof(entry.cas)};
   } else {
-    effect_.note = at.element().is_joined || at.element().keys.size() > 1 ? kJoinedNote : "";
+    effect_.note = is_joined ? kJoinedNote : "";
   }
   Encoder(result_.steps[at.step()].effects).put(effect_);
 }

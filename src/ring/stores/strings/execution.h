@@ -9,9 +9,12 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "ring/stores/strings/command_plan.h"
 #include "ring/stores/strings/refusals.h"
+#include "ring/stores/strings/script_terms.h"
+#include "store/script/ring_form.h"
 
 namespace kvferry::convergence {
 
@@ -20,7 +23,8 @@ class StringExecution {
   using Cursor = StepCursor<LogRequest>;
 
   /// `now_ms` is the store's Unix time.
-  StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms, Refusals refusals = {});
+  StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms, Refusals refusals = {},
+                  ScriptSetting scripts = {});
 
   /// Runs all requests on a store that answers at once. `admit(cursor)` returns false to abandon
   /// the work.
@@ -50,17 +54,21 @@ class StringExecution {
   LogExecuted take_result() noexcept { return std::move(result_); }
 
  private:
+  CommandPlan plan_command(const LogRequest& request, Items& items);
+  void record_script(const Cursor& at, std::string_view report, Items& items);
   /// These fill in `effect_`, whose key has its expiry from before. The first returns false if
   /// nothing has changed.
   bool describe_change(const CommandPlan& plan, const Probed& after, std::string_view reply);
   void describe_edit(const CommandPlan& plan, const Probed& after, std::string_view reply);
-  void record_change(const Cursor& at, const TableEntry& entry, Items& items);
+  void record_change(const Cursor& at, const TableEntry& entry, bool is_joined, Items& items);
 
   const LogWork work_;
   const Refusals refusals_;
+  const ScriptSetting scripts_;
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;
+  std::vector<script::ChangedKey> changes_;
   std::string text_;
 };
 

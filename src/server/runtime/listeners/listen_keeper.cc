@@ -8,9 +8,9 @@
 
 #include "config/access_reader.h"
 #include "config/syntax/secret.h"
+#include "core/acl/password.h"
 #include "core/net/listen_address.h"
 #include "core/net/listener_registry.h"
-#include "core/acl/password.h"
 #include "proxy/front/redis/commands/cluster_face.h"
 #include "proxy/pool/mcp/mcp_failure.h"
 #include "server/runtime/stores/cache_use.h"

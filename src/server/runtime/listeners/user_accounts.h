@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "core/base/log.h"
 #include "core/acl/user_registry.h"
+#include "core/base/log.h"
 #include "proxy/front/redis/client_registry.h"
 
 namespace kvferry::runtime {

@@ -240,7 +240,8 @@ local::StoreTargetOptions SharedStore::target_options() {
                                    .watch = &watch_,
                                    .prefixes = &prefixes_,
                                    .near_stores = &near_stores_,
-                                   .clock = &clock_};
+                                   .clock = &clock_,
+                                   .scripts = &scripts_};
 }
 
 }  // namespace kvferry::runtime

@@ -28,6 +28,7 @@
 #include "store/local/store_events.h"
 #include "store/local/store_exchange.h"
 #include "store/local/store_target.h"
+#include "store/script/runner.h"
 
 namespace kvferry::runtime {
 
@@ -115,6 +116,7 @@ class SharedStore {
   store::Store items_;
   local::NearStores near_stores_;
   local::StoreExchange exchange_;
+  script::Shared scripts_{.cache = redis::ScriptCache(), .log = &log_};
   route::WriteGenerations writes_;
 };
 

@@ -15,6 +15,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "core/acl/user_registry.h"
 #include "core/base/log.h"
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
@@ -24,7 +25,6 @@
 #include "core/net/loop.h"
 #include "core/net/wait_trial.h"
 #include "core/watch/hub.h"
-#include "core/acl/user_registry.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/service.h"
 #include "proxy/observe/hub.h"

@@ -156,7 +156,11 @@ void WorkerTargets::apply_ring_store(const Plan& plan, const pool::PoolContext& 
              .measure_embedded = [items = setup_.store] { return measure_for_ring(*items); },
              .direct = store_.direct()};
   }
-  node_.apply(context, {.target = store, .protocol = node->protocol, .embedded = store_.target()},
+  node_.apply(context,
+              {.target = store,
+               .protocol = node->protocol,
+               .embedded = store_.target(),
+               .holds_strings = place.pool == nullptr},
               place);
 }
 

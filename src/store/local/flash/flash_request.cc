@@ -39,7 +39,9 @@ std::size_t redis_value_bytes_max(const base::MemoryBudget& budget) {
 }
 
 bool may_grow(const redis::Request& request) {
-  return (request.command.flags & redis::kDenyOom) != 0;
+  return (request.command.flags & redis::kDenyOom) != 0 ||
+         (request.command.key_rule == redis::KeyRule::Script &&
+          redis::may_change_data(request.command));
 }
 
 /// Returns whether the outcome of `request` depends on the present values of its keys.

@@ -13,13 +13,15 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "store/script/runner.h"
 
 namespace kvferry::local {
 
 namespace {
 
 constexpr std::string_view kOnlyStringsHint =
-    "(kvferry: this store holds only strings and lacks this command; for other types and scripts, "
+    "(kvferry: this store holds only strings and lacks this command; for other types and "
+    "functions, "
     "use Redis servers, as kvferry ring init --store redis does)";
 
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
@@ -183,6 +185,9 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
   }
   const Handler handler = handler_of(*command);
   if (handler == nullptr) [[unlikely]] {
+    if (script::Runner::takes(*command)) {
+      return Outcome::Script;
+    }
     // Clients that probe for a command look for the beginning of Redis's own error.
     std::string error;
     redis::append_unknown_command(args, error);

@@ -44,6 +44,7 @@ class StoreCommands {
     Unknown,   // Redis has no such command either, and nothing was written.
     Answered,  // The reply is the one that Redis would give.
     Refused,   // The reply is an error about a limit of the store that Redis does not have.
+    Script,    // The command is for script::Runner, and nothing was written.
   };
 
   /// Runs the command that args[0] names, in any letter case, and writes its one reply. `now_ms` is

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/text.h"
 #include "core/acl/rule_words.h"
+#include "core/base/text.h"
 
 namespace kvferry::acl::acl_replies_test {
 namespace {

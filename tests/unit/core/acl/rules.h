@@ -7,10 +7,10 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/text.h"
-#include "core/protocol/redis_commands/command_table.h"
 #include "core/acl/rule_words.h"
 #include "core/acl/user.h"
+#include "core/base/text.h"
+#include "core/protocol/redis_commands/command_table.h"
 
 namespace kvferry::acl::test {
 

@@ -3,9 +3,9 @@
 #include <memory>
 #include <string>
 
+#include "core/acl/acl_replies.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/acl_replies.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/resp_access.h"

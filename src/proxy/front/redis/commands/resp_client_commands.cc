@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "core/acl/user_registry.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
-#include "core/acl/user_registry.h"
 #include "proxy/front/redis/client_list.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/console.h"

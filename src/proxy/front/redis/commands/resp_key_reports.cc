@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
-#include "core/protocol/redis_commands/command_ids.h"
 #include "core/acl/selector.h"
 #include "core/acl/user.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/resp_access.h"
 #include "proxy/observe/key_tracker.h"

@@ -6,10 +6,10 @@
 #include <memory>
 #include <utility>
 
+#include "core/acl/user.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/key_spec.h"
-#include "core/acl/user.h"
 
 namespace kvferry::front {
 

@@ -128,6 +128,9 @@ bool RespClient::is_tracking() const {
 
 void RespClient::check_again() {
   login_.access().set_free(false);
+  if (script_rules_ != nullptr) {
+    script_rules_->user_changes.reset();
+  }
   if (tracking_ != nullptr) {
     tracking_->check_target();
   }

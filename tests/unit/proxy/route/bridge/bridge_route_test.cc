@@ -117,7 +117,8 @@ TEST_F(BridgeTest, ScriptsGoWholeOnceThenByTheirDigestAndWholeWhenTheServerLacks
   x_.answer(bulk("7"));
   EXPECT_EQ(outcome.bytes, "7\r\n");
   const test::Outcome& later = send(*bridge, "incr k 5\r\n");
-  EXPECT_EQ(x_.take().at(0), "EVALSHA " + std::string(redis::ScriptDigest::of(body).text()) + words);
+  EXPECT_EQ(x_.take().at(0),
+            "EVALSHA " + std::string(redis::ScriptDigest::of(body).text()) + words);
   x_.answer("-NOSCRIPT No matching script. Please use EVAL.\r\n");
   EXPECT_EQ(x_.take().at(0), whole);
   x_.answer(bulk("12"));

@@ -2,8 +2,8 @@
 #include <chrono>
 #include <thread>
 
-#include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/redis_commands/script_cache.h"
+#include "core/protocol/resp/reply_cursor.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
 
 namespace kvferry::convergence::redis_effects_test {

@@ -116,7 +116,7 @@ TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
 }
 
 TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
-  for (const std::string name : {"HSET", "LPUSH", "EVAL", "OBJECT"}) {
+  for (const std::string name : {"HSET", "LPUSH", "FCALL", "OBJECT"}) {
     const std::string reply = ask(name + " k");
     EXPECT_TRUE(reply.starts_with(
         "-ERR unknown command '" + name +

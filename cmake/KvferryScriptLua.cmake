@@ -1,0 +1,48 @@
+# Makes Lua 5.1, with cjson and bit, usable beside the routes' Lua 5.4, whose functions have the same names.
+#
+# The needed members of the three static libraries are linked into one object, KVFERRY_SCRIPT_LUA_OBJECT, whose symbols get a
+# prefix. The header lua51_names.h gives the sources the new names. Lua's libraries for files, processes, modules and debugging
+# are not in that object.
+pkg_search_module(lua51 QUIET lua5.1 lua-5.1 lua51)
+find_library(KVFERRY_LUA51_ARCHIVE liblua5.1.a HINTS ${lua51_LIBRARY_DIRS})
+find_library(KVFERRY_CJSON_ARCHIVE liblua5.1-cjson.a HINTS ${lua51_LIBRARY_DIRS})
+find_library(KVFERRY_BITOP_ARCHIVE liblua5.1-bitop.a HINTS ${lua51_LIBRARY_DIRS})
+set(has_script_lua OFF)
+if(lua51_FOUND AND KVFERRY_LUA51_ARCHIVE AND KVFERRY_CJSON_ARCHIVE AND KVFERRY_BITOP_ARCHIVE)
+  set(has_script_lua ON)
+endif()
+kvferry_optional(SCRIPTS has_script_lua "Lua 5.1 with cjson and bitop as static libraries" "scripts in the stores")
+if(NOT KVFERRY_HAS_SCRIPTS)
+  return()
+endif()
+
+set(KVFERRY_SCRIPT_LUA_OBJECT "${CMAKE_BINARY_DIR}/script_lua/lua51.o")
+block()
+  set(folder "${CMAKE_BINARY_DIR}/script_lua")
+  file(MAKE_DIRECTORY "${folder}")
+  set(options WORKING_DIRECTORY "${folder}" COMMAND_ERROR_IS_FATAL ANY)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
+    "${KVFERRY_LUA51_ARCHIVE}" "${KVFERRY_CJSON_ARCHIVE}" "${KVFERRY_BITOP_ARCHIVE}")
+
+  # cjson's memory and loops count against a script's limits; see src/store/script/lua/json_limits.cc.
+  set(limited malloc=kvf_json_malloc realloc=kvf_json_realloc free=kvf_json_free
+    lua_next=kvf_json_next lua_pushlstring=kvf_json_pushlstring)
+  list(TRANSFORM limited PREPEND --redefine-sym=)
+  execute_process(COMMAND "${CMAKE_OBJCOPY}" ${limited} "${KVFERRY_CJSON_ARCHIVE}" cjson.a ${options})
+
+  set(wanted base table string math cjson bit)
+  list(TRANSFORM wanted PREPEND --undefined=luaopen_)
+  execute_process(COMMAND "${CMAKE_LINKER}" -r ${wanted} -o joined.o cjson.a "${KVFERRY_BITOP_ARCHIVE}" "${KVFERRY_LUA51_ARCHIVE}"
+    ${options})
+
+  execute_process(COMMAND "${CMAKE_NM}" --extern-only --defined-only joined.o OUTPUT_VARIABLE table ${options})
+  string(REGEX REPLACE "[^\n]* ([^ \n]+)\n" "\\1 kvf51_\\1\n" pairs "${table}")
+  file(WRITE "${folder}/names.txt" "${pairs}")
+  execute_process(COMMAND "${CMAKE_OBJCOPY}" --redefine-syms=names.txt joined.o renamed.o ${options})
+  file(COPY_FILE "${folder}/renamed.o" "${KVFERRY_SCRIPT_LUA_OBJECT}" ONLY_IF_DIFFERENT)
+  string(REGEX REPLACE "([^\n]+)\n" "#define \\1\n" names "${pairs}")
+  file(CONFIGURE OUTPUT "${folder}/lua51_names.h" CONTENT "#pragma once\n${names}")
+
+  add_library(kvf_script_lua INTERFACE)
+  target_include_directories(kvf_script_lua SYSTEM INTERFACE "${folder}" ${lua51_INCLUDE_DIRS})
+endblock()

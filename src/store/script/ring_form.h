@@ -1,0 +1,71 @@
+// The form in which a ring hands a script to a store, and the store's report of its writes.
+//
+//   EVAL body count keys... arguments...   caller   terms
+//   \------ as the client has sent it      |        \-- the node that runs the script appends this
+//                                          \-- the client's node appends this
+//
+// The reply begins with one RESP3 push for each message that the script has published, as
+// ring/model/batch.h describes. Under RingTerms::is_logged it is wrapped in a report, which is an
+// array of bulk strings: the reply, and then the key, expiry and value of each changed key.
+//
+// Lifetime: The views of a result point into the argument.
+// Threads:  The functions are pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/protocol/redis_commands/command.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/resp/reply_writer.h"
+#include "store/script/storage.h"
+
+namespace kvferry::script {
+
+inline constexpr std::string_view kEarlierReleaseError =
+    "ERR kvferry: this ring runs scripts only when every member is known to have a release with "
+    "them; upgrade or start the others, which kvferry ring status shows";
+
+/// Whether `command` runs a script. FCALL does not count, because the stores have no functions.
+inline bool is_evaluation(const redis::Command& command) noexcept {
+  using redis::Id;
+  return command.key_rule == redis::KeyRule::Script && command.id != Id::Fcall &&
+         command.id != Id::FcallRo;
+}
+
+struct RingCaller {
+  resp::Version version = resp::Version::Two;
+  std::string_view rules{};  // See core/acl/script_rules.h.
+};
+
+struct RingTerms {
+  bool is_logged = false;
+  bool is_read = false;
+  /// The script may use only its declared keys, and those with the same part within `hash_tag`.
+  bool limits_keys = true;
+  std::string_view hash_tag{};
+  std::string_view reserved_prefix{};  // No key may begin with it.
+  std::uint64_t item_bytes_max = 0;    // For a key and its value; 0 sets no limit.
+};
+
+std::string caller_word(const RingCaller& caller);
+/// Returns nothing if `word` is a client's own argument, as it is from an earlier release.
+std::optional<RingCaller> read_caller_word(std::string_view word);
+std::string terms_word(const RingTerms& terms);
+std::optional<RingTerms> read_terms_word(std::string_view word);
+
+struct ChangedKey {
+  std::string_view key{};
+  std::optional<Item> item{};  // Only its value and its expiry are set.
+};
+
+/// Appends the three words of one key to the body of a report.
+void append_change(std::string_view key, const std::optional<Item>& item, std::string& body);
+/// Returns the script's reply, and sets `changes`. A store that has not run the script answers with
+/// a plain error, which this returns as it is.
+std::string_view read_report(std::string_view report, std::vector<ChangedKey>& changes);
+
+}  // namespace kvferry::script

@@ -1,0 +1,56 @@
+// UndoLog: the keys that a script may have written, each with its item from before the script.
+//
+// Threads: One at a time.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "store/script/storage.h"
+
+namespace kvferry::script {
+
+class UndoLog {
+ public:
+  /// Call it before each write of `key`. `deletes` says that the write is a deletion. Returns false
+  /// if the log has outgrown kUndoBytesMax, and the write must not run.
+  bool save(std::string_view key, bool deletes, Storage& storage);
+  void roll_back(Storage& storage);
+  /// Forgets all keys.
+  void clear();
+
+  /// Calls `use(key, item)` with the present item of each key that has changed. The deletion of a
+  /// missing key counts too, because a cache may have evicted a key that other replicas have.
+  template <typename Use>
+  void for_each_change(Storage& storage, Use use) const {
+    for (const Saved& saved : saved_) {
+      const std::optional<Item> item = storage.find(key_of(saved));
+      if (item != item_of(saved) || (saved.is_deleted && !item)) {
+        use(key_of(saved), item);
+      }
+    }
+  }
+
+ private:
+  struct Saved {
+    std::size_t key_at = 0;  // In `bytes_`, where the value follows the key.
+    std::size_t key_bytes = 0;
+    std::size_t value_bytes = 0;
+    std::optional<Item> item{};  // Without its value.
+    bool is_deleted = false;
+  };
+
+  std::string_view key_of(const Saved& saved) const;
+  std::optional<Item> item_of(const Saved& saved) const;
+  Saved* find(std::string_view key);
+
+  std::vector<Saved> saved_;
+  std::string bytes_;
+  std::unordered_map<std::string, std::size_t> later_places_;  // Of all keys but the first few.
+};
+
+}  // namespace kvferry::script
