@@ -84,6 +84,7 @@ class Running:
         self.password = PASSWORD if setup.has_password else ""
         self.ca = ""
         self.nodes = []
+        self.hosts = []  # Those of the nodes.
         self._ends = contextlib.ExitStack()
 
     def __enter__(self):
@@ -134,6 +135,7 @@ class Running:
 
     def _start_node(self, *flags, host=None):
         self.nodes.append(self._start([program(), *flags, "--io", self._io], host or self.host, self.port))
+        self.hosts.append(host or self.host)
 
     def _start_redis(self, host: str, *settings) -> str:
         data = self.folder / ("redis-" + host)
