@@ -21,7 +21,8 @@ UPDATES = ["SET s0 V NX", "GETDEL s1", "APPEND s0 V", "INCR n", "RPUSH l0 V", "L
 BLOCKING_POPS = ["BLPOP l0 0.01", "BLPOP l1 0.2", "BLMOVE l0 l1 LEFT RIGHT 0.05"]
 # The forms of an operation, besides "command".
 TRANSACTIONS = ["transaction", "watched transaction"]
-ALL_FORMS = [*TRANSACTIONS, "script", "blocking pop"]
+STORE_FORMS = [*TRANSACTIONS, "script"]  # kvferry's own stores have no lists.
+ALL_FORMS = [*STORE_FORMS, "blocking pop"]
 # Each argument is one command. Only one of their keys is declared.
 SCRIPT = """local replies = {}
 for i, command in ipairs(ARGV) do

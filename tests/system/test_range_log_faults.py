@@ -1,4 +1,5 @@
-"""A ring of two datacenters stays strictly serializable under faults, wrong clocks and changes of membership.
+"""A ring of two datacenters stays strictly serializable under faults, wrong clocks and changes of membership. So does the default
+ring under kills, pauses and partitions, and its locks and rate limits hold.
 
 Each kind of event occurs once, and random ones follow until KVFERRY_FAULT_SECONDS have passed. KVFERRY_HISTORY_SEED selects
 other events and requests. With `-s` the test prints each event and a summary.
@@ -6,17 +7,24 @@ other events and requests. With `-s` the test prints each event and a summary.
 
 import collections
 import contextlib
+import functools
 import os
 import random
 import time
 
+import pytest
+
 from support import namespaces
 from support.converging_ring import name_of
 from support.faulty_ring import PARTITIONS, FaultyRing, frozen, killed, store_emptied, store_frozen
+from support.lock_history import LockWorkload
 from support.ring import engine_in_turn
-from support.serial_history import ALL_FORMS, UPDATES, SerialWorkload
+from support.serial_history import ALL_FORMS, STORE_FORMS, UPDATES, SerialWorkload
 
 SECONDS = float(os.environ.get("KVFERRY_FAULT_SECONDS", "20"))
+DEFAULT_RING_SECONDS = float(os.environ.get("KVFERRY_FAULT_SECONDS", "0"))
+# The leader is away for long enough that another is elected, and that a lock expires.
+DEFAULT_RING_FAULT_SECONDS = 1.6
 SEED = int(os.environ.get("KVFERRY_HISTORY_SEED", "1"))
 FAULT_SECONDS_MIN = 0.1
 FAULT_SECONDS_MAX = min(10.0, max(1.0, SECONDS / 10))
@@ -133,3 +141,35 @@ def test_faults_cause_no_anomaly_and_the_stores_end_equal(tmp_path):
         contents = ring.wait_equal()
         print("no anomaly; all racks hold the same %d keys" % len(contents))
         assert all(each.successes for each in unordered) and any(key.startswith("unordered") for key in contents)
+
+
+@pytest.mark.parametrize("kind", ["durable-redis", pytest.param("embedded-redis", marks=pytest.mark.slow)])
+def test_scripts_keep_locks_and_limits_under_faults(tmp_path, kind):
+    if refusal := namespaces.refusal():
+        print("partitions are left out, because network namespaces cannot be made here: " + refusal)
+    chance, end = random.Random(SEED), time.monotonic() + DEFAULT_RING_SECONDS
+    faults = [killed, frozen, *([] if refusal else PARTITIONS[:-1])]
+    pending = faults[:3]
+    defaults = {"timeout": None, "repair_interval": None}  # Without these keys, the nodes have the settings of `ring init`.
+    with FaultyRing(tmp_path, engine_in_turn(SEED), kind=kind, has_network=not refusal, **defaults) as ring:
+        ring.start_all()
+        connectors = [functools.partial(ring.client, node) for node in ring.nodes * 2]
+        with SerialWorkload(list(map(ring.serial_client, ring.nodes)), STORE_FORMS, seed=SEED, pause_seconds=0.015) as serial:
+            with LockWorkload(connectors, SEED) as locks:
+                locks.wait_all_outcomes()
+                while pending or time.monotonic() < end:
+                    node = ring.leader() if pending or chance.random() < 0.5 else chance.choice(ring.nodes)
+                    seconds = DEFAULT_RING_FAULT_SECONDS * (1 if pending else chance.uniform(0.05, 2))
+                    fault = pending.pop() if pending else chance.choice(faults)
+                    print("(%.3f) %s: %s for %.1f s" % (time.monotonic(), fault.__name__, name_of(node), seconds), flush=True)
+                    with serial.disturbed():
+                        with fault(ring, node):
+                            time.sleep(seconds)
+                        ring.wait_healthy()
+                    serial.wait_successes(5)
+                locks.wait_all_outcomes()
+            serial.wait_all_outcomes()
+        print_summary("serial clients", serial)
+        print("locks and limits: %d calls, of which %d failed" % (len(locks.calls), len(locks.errors)))
+        locks.check()
+        serial.check()

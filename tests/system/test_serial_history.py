@@ -4,10 +4,11 @@ import pytest
 
 from support.faulty_ring import FaultyRing
 from support.kvferry import store
+from support.lock_history import LIMIT, Call, LockWorkload, violations_of
 from support.process import wait_for
 from support.redis import RedisServer, RedisWire
 from support.ring import engine_in_turn
-from support.serial_history import ALL_FORMS, LISTS, STRINGS, TRANSACTIONS, SerialClient, SerialWorkload, anomaly_of
+from support.serial_history import ALL_FORMS, LISTS, STORE_FORMS, STRINGS, SerialClient, SerialWorkload, anomaly_of
 
 CLIENTS = 4
 OPERATIONS = 3000
@@ -75,18 +76,56 @@ def test_a_broken_guarantee_is_noticed(tmp_path, cleanup, name, tamper, form):
     wait_for(is_rejected, PATIENCE_SECONDS, "the checker rejects a history")
 
 
+def lock_call(action: str, token: int, began: float, result=1) -> Call:
+    """The lease of this lock is one second."""
+    return Call(action, "released lock", token, began, began + 0.01, result)
+
+
+def hit(token: int, began: float, window: int) -> Call:
+    return Call("hit", "window", token, began, began + 0.01, window)
+
+
+@pytest.mark.parametrize("violation, calls", [
+    ("", [lock_call("acquire", 2, 0.5, 0), lock_call("acquire", 3, 1.0), lock_call("release", 1, 1.1, 0)]),
+    ("", [lock_call("release", 1, 0.2), lock_call("acquire", 2, 0.2)]),
+    ("", [lock_call("release", 1, 0.2, None), lock_call("acquire", 2, 0.5)]),
+    ("", [lock_call("extend", 1, 0.5, None), lock_call("acquire", 2, 1.1)]),
+    ("", [*(hit(2 + number, 0.1, 2) for number in range(LIMIT)), hit(8, 0.2, 0), hit(9, 0.8, 9)]),
+    ("granted again", [lock_call("acquire", 2, 0.9)]),
+    ("granted again", [lock_call("acquire", 2, 0.2), lock_call("release", 1, 0.3)]),
+    ("granted again", [lock_call("extend", 1, 0.5), lock_call("acquire", 2, 1.4)]),
+    ("granted again", [hit(2, 0.1, 2), hit(3, 0.7, 3)]),
+    ("lost", [lock_call("release", 1, 0.5, 0)]),
+    ("limit exceeded", [hit(2 + number, 0.1, 2) for number in range(LIMIT + 1)])])
+def test_forged_histories_of_locks_and_limits(violation, calls):
+    found = violations_of([lock_call("acquire", 1, 0.0), *calls])
+    assert [text[:len(violation)] for text in found] == [violation] * bool(violation)
+
+
+def test_a_server_that_loses_keys_breaks_locks_and_limits(redis_server):
+    server = redis_server()
+    with server.client() as saboteur, LockWorkload([server.client] * CLIENTS) as workload:
+        def is_noticed_after_losing(key, violation):
+            return saboteur.command("DEL", key) and any(text.startswith(violation) for text in violations_of(workload.calls[:]))
+
+        workload.wait_all_outcomes()
+        assert violations_of(workload.calls[:]) == []
+        wait_for(lambda: is_noticed_after_losing("abandoned lock", "granted again"), PATIENCE_SECONDS, "a lock is granted twice")
+        wait_for(lambda: is_noticed_after_losing("hits", "limit exceeded"), PATIENCE_SECONDS, "the limit is exceeded")
+
+
 @pytest.mark.parametrize("is_durable", [False, True])
 def test_a_store_with_several_workers(kvferry, tmp_path, is_durable):
     durable = "  durable: %s\n  durable_fsync: no\n" % (tmp_path / "data") if is_durable else ""
     port = kvferry(store() + durable + "kvferry:\n  workers: %d\n" % CLIENTS).port()
-    assert anomaly_among([lambda: RedisWire(port, seconds=PATIENCE_SECONDS)] * CLIENTS, STRINGS, TRANSACTIONS) == ""
+    assert anomaly_among([lambda: RedisWire(port, seconds=PATIENCE_SECONDS)] * CLIENTS, STRINGS, STORE_FORMS) == ""
 
 
 @pytest.mark.parametrize("number, kind", enumerate(["redis", "embedded-redis", "durable-redis"]))
 def test_a_ring_without_faults(tmp_path, number, kind):
     with FaultyRing(tmp_path, engine_in_turn(number), {"dc/a": 2, "dc/b": 1, "dc/c": 1}, kind) as ring:
         ring.start_all()
-        forms = ALL_FORMS if kind == "redis" else TRANSACTIONS
+        forms = ALL_FORMS if kind == "redis" else STORE_FORMS
         with SerialWorkload([ring.serial_client(node) for node in ring.nodes + ring.nodes[2:]], forms) as workload:
             workload.wait_successes(OPERATIONS // len(workload.clients))
             workload.wait_all_outcomes()
