@@ -5,7 +5,7 @@
 //
 //   Kind          `command`      Reply
 //   Transaction   Transaction    One encoded string for each part; empty if a watched key changed
-//   Watch         any text       One encoded WatchedKey for each key
+//   Watch         any text       One or two encoded WatchedKey for each key
 //   Attempt       Attempt        The reply of its command
 //
 // A Watch, an Attempt, and a Transaction with watched keys are each alone in their batch. Their
@@ -29,9 +29,14 @@ struct WatchedKey {
   bool is_present = false;
   std::uint64_t time = 0;  // Of the WATCH, as in Stamp.
   Stamp epoch{};
+  /// This is the second element of a hash, and its `time` is the KeyState::field_count. An earlier
+  /// release takes it for another watch of the same version.
+  bool counts_fields = false;
 
   static auto fields(auto& self) {
-    return std::tie(self.name, self.version, self.is_present, self.time, self.epoch);
+    return std::tuple_cat(std::tie(self.name, self.version),
+                          std::tuple(FlagPair{self.is_present, self.counts_fields}),
+                          std::tie(self.time, self.epoch));
   }
 };
 

@@ -48,8 +48,8 @@ enum class StoreOutcome : std::uint8_t {
 };
 
 /// How much of a key an inspection reports. Each level includes the ones before it.
-/// WithPresence may report kPersistent for any key that is present.
-enum class Detail : std::uint8_t { VersionOnly, WithPresence, WithExpiry, WithDigest };
+/// WithPresence may report kPersistent for any key that is present. Only ForWatch counts fields.
+enum class Detail : std::uint8_t { VersionOnly, WithPresence, WithExpiry, ForWatch, WithDigest };
 
 struct KeyState {
   Version version{};
@@ -57,6 +57,8 @@ struct KeyState {
   /// A hash of the logical content without the expiry, equal on all kinds of store. It is never 0
   /// for a key that is present.
   std::uint64_t digest = 0;
+  /// The fields of a hash in a store that can expire them, and otherwise 0. It is not encoded.
+  std::uint64_t field_count = 0;
 
   bool is_present() const noexcept { return expiry != kAbsent; }
   static auto fields(auto& self) { return std::tie(self.version, self.expiry, self.digest); }

@@ -1,7 +1,9 @@
 #include "ring/stores/redis_reads.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "ring/stores/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
@@ -74,7 +76,15 @@ void RedisReads::inspect(std::span<const std::string> keys, Detail detail,
     commands_in(database_of(key)) += "*2\r\n$11\r\nPEXPIRETIME\r\n";
     append_bulk(value_commands_, plain_key_of(key));
   }
-  add(Kind::Expiries, keys).on_inspected = std::move(done);
+  if (detail != Detail::ForWatch || !link_.expires_fields) {
+    add(Kind::Expiries, keys).on_inspected = std::move(done);
+    return;
+  }
+  for (const std::string& key : keys) {
+    append_command(commands_in(database_of(key)),
+                   {"EVAL", kFieldCountScript, "1", plain_key_of(key)});
+  }
+  add(Kind::Watches, keys).on_inspected = std::move(done);
 }
 
 void RedisReads::read(std::span<const std::string> keys, std::string_view command,
@@ -211,14 +221,18 @@ Inspection RedisReads::inspection_of(const Read& read, std::span<const Version> 
     inspection.keys.front().expiry = inspection.reply == kNullBulk ? kAbsent : kPersistent;
     return inspection;
   }
-  for (std::size_t i = 0; i < replies.all.size(); ++i) {
+  for (std::size_t i = 0; read.kind == Kind::Watches && i < read.key_count; ++i) {
+    inspection.keys[i].field_count =
+        static_cast<std::uint64_t>(resp::integer_of(replies.all[read.key_count + i]).value_or(0));
+  }
+  for (std::size_t i = 0; i < std::min(replies.all.size(), read.key_count); ++i) {
     const std::optional<std::int64_t> number = resp::integer_of(replies.all[i]);
     if (!number) {
       link_.close_for(replies.all[i]);
       return {};
     }
     const Expiry presence = *number == 0 ? kAbsent : kPersistent;
-    inspection.keys[i].expiry = read.kind == Kind::Expiries ? *number : presence;
+    inspection.keys[i].expiry = read.kind == Kind::Command ? presence : *number;
   }
   // A client's script can return any error, so only the node's own commands prove an outage.
   if (reports_outage) {

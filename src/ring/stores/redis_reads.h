@@ -32,7 +32,7 @@ class RedisReads {
   /// `flush` is the task that calls flush().
   RedisReads(RedisLink& link, net::Task& flush) noexcept : link_(link), flush_(flush) {}
 
-  /// Works like Store::inspect(), up to Detail::WithExpiry.
+  /// Works like Store::inspect(), up to Detail::ForWatch.
   void inspect(std::span<const std::string> keys, Detail detail, Store::Done<Inspection> done);
   /// Runs one read-only command, and reports its reply with the versions of `keys`.
   void read(std::span<const std::string> keys, std::string_view command,
@@ -46,7 +46,7 @@ class RedisReads {
   void flush();
 
  private:
-  enum class Kind : std::uint8_t { Versions, Expiries, Get, Command, Query };
+  enum class Kind : std::uint8_t { Versions, Expiries, Watches, Get, Command, Query };
   struct Read {
     Kind kind = Kind::Versions;
     std::size_t key_count = 0;

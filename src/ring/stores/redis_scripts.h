@@ -104,6 +104,10 @@ inline constexpr std::string_view kDatabaseCountScript = R"(for count = tonumber
 end
 return 1)";
 
+/// Returns the number of fields of KEYS[1], or 0. HLEN alone would add to the server's error count.
+inline constexpr std::string_view kFieldCountScript =
+    "return redis.call('TYPE', KEYS[1]).ok == 'hash' and redis.call('HLEN', KEYS[1]) or 0";
+
 /// Returns the commands that the user may not run. A script that met one would stop halfway.
 inline constexpr std::string_view kPermissionScript = R"(local denied = {}
 for line in string.gmatch(ARGV[1], '[^,]+') do

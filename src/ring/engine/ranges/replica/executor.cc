@@ -57,7 +57,7 @@ void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done)
     return;
   }
   node_.store.inspect(
-      watched_, Detail::WithExpiry, [this, done = std::move(done)](Inspection&& found) mutable {
+      watched_, Detail::ForWatch, [this, done = std::move(done)](Inspection&& found) mutable {
         if (found.outcome == StoreOutcome::Failed || !node_.state.is_current(generation_)) {
           work_->outcome = log::Work::Outcome::Rejected;
           done();
@@ -128,6 +128,11 @@ bool Executor::has_changed(std::string_view watched) const {
   WatchedKey key;
   for_each_in(watched, key, [&] {
     const KeyState& state = state_of(key.name);
+    if (key.counts_fields) {
+      // A field that expires changes its hash, but not the version.
+      is_changed = is_changed || state.field_count != key.time;
+      return;
+    }
     const bool has_version =
         state.version.is_zero()
             ? node_.state.get().horizon.time < key.time && node_.state.epoch() == key.epoch
@@ -171,8 +176,14 @@ std::string Executor::fold_one(const LogRequest& request, Decoder& replies) cons
   if (request.kind == LogRequest::Kind::Watch) {
     for (const std::string_view key : request.keys) {
       const KeyState& state = state_of(key);
-      Encoder(folded).put(WatchedKey{key, state.version, state.is_present(),
-                                     node_.clock.next().time, node_.state.epoch()});
+      WatchedKey watched{key, state.version, state.is_present(), node_.clock.next().time,
+                         node_.state.epoch()};
+      Encoder(folded).put(watched);
+      if (state.field_count != 0) {
+        watched.counts_fields = true;
+        watched.time = state.field_count;
+        Encoder(folded).put(watched);
+      }
     }
   } else if (request.kind != LogRequest::Kind::Transaction) {
     replies.get(folded);
