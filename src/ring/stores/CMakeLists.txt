@@ -1,3 +1,4 @@
 kvferry_library(ring_stores
   DEPS base net memcache resp redis_commands http call placement backend pool
-       store script local durable ring_model)
+       store script local durable ring_model
+  LIBS PkgConfig::xxhash)

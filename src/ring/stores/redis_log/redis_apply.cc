@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "ring/stores/redis_copy.h"
 #include "ring/stores/redis_log/redis_effects.h"
@@ -80,16 +81,20 @@ std::string& RedisApply::add_command(std::size_t effect, std::string_view reply)
   return commands_.add();
 }
 
-// Whether the effect's command is a known write of keys. Any other command could disturb the
-// connection or the transaction.
+// Whether the effect's command is a known write of keys, or the XLEN that checks a trim. Any other
+// command could disturb the connection or the transaction.
 bool RedisApply::is_runnable() {
   if (effect_.kind == Effect::Kind::Opaque || effect_.keys.empty() ||
       !resp::split_words(effect_.command, words_) || words_.empty()) {
     return false;
   }
   const redis::Resolution found = redis::resolve(words_);
-  return found.state == redis::Resolution::State::Known && found.command->is_write() &&
-         found.command->key_rule != redis::KeyRule::None;
+  if (found.state != redis::Resolution::State::Known) {
+    return false;
+  }
+  const bool writes_keys =
+      found.command->is_write() && found.command->key_rule != redis::KeyRule::None;
+  return writes_keys || found.command->id == redis::Id::Xlen;
 }
 
 void RedisApply::restore_expiry() {

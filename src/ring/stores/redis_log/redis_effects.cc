@@ -74,7 +74,7 @@ RedisProbe probe_for(const redis::Command& command) noexcept {
 RedisProbe probe_for(const redis::Command& command, RedisWords words) noexcept {
   const RedisProbe probe = probe_for(command);
   const bool is_needless = (command.id == Id::Set && is_absolute_set(words)) ||
-                           (probe == RedisProbe::Length && !has_among(words, 2, {"~"}));
+                           (probe == RedisProbe::Length && !has_among(words, 2, {"~", "acked"}));
   return is_needless ? RedisProbe::None : probe;
 }
 

@@ -101,6 +101,9 @@ class RedisEffects {
   void derive_group_read();
   void derive_claiming_read(std::string_view group, std::string_view consumer);
   void derive_trim();
+  /// These two follow the effect of an XADD that has returned `id`.
+  void report_message_id(std::string_view producer, std::string_view message, std::string_view id);
+  void report_content_id(std::string_view producer, RedisWords fields, std::string_view id);
   void derive_claim();
   void derive_autoclaim();
 

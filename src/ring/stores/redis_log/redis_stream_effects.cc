@@ -1,10 +1,14 @@
 // The part of RedisEffects for the stream commands that depend on a server's clock or memory
 // layout.
 #include <algorithm>
+#include <bit>
 #include <optional>
+#include <string>
+#include <xxhash.h>
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "ring/model/codec.h"
 #include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/resp_text.h"
 
@@ -45,6 +49,64 @@ GroupRead group_read_of(RedisWords words) noexcept {
   return read;
 }
 
+/// The options of XADD or XTRIM, each with its arguments.
+struct StreamOptions {
+  RedisWords creation{};
+  RedisWords references{};
+  RedisWords trim{};
+  RedisWords limit{};
+  RedisWords idempotence{};
+  std::size_t end = 2;  // The index of the first word that is no known option.
+
+  bool is_approximate() const noexcept { return trim.size() == 3 && trim[1] == "~"; }
+};
+
+StreamOptions stream_options_of(RedisWords words) noexcept {
+  StreamOptions options;
+  const auto take = [&](std::size_t count) {
+    const RedisWords taken =
+        words.subspan(options.end, std::min(count, words.size() - options.end));
+    options.end += taken.size();
+    return taken;
+  };
+  while (options.end < words.size()) {
+    const std::string_view word = words[options.end];
+    if (is_among(word, {"maxlen", "minid"})) {
+      const bool has_sign =
+          options.end + 1 < words.size() && is_among(words[options.end + 1], {"~", "="});
+      options.trim = take(has_sign ? 3 : 2);
+    } else if (is_among(word, {"idmp", "idmpauto"})) {
+      options.idempotence = take(resp::is_word(word, "idmp") ? 3 : 2);
+    } else if (resp::is_word(word, "limit")) {
+      options.limit = take(2);
+    } else if (resp::is_word(word, "nomkstream")) {
+      options.creation = take(1);
+    } else if (is_among(word, {"keepref", "delref", "acked"})) {
+      options.references = take(1);
+    } else {
+      break;
+    }
+  }
+  return options;
+}
+
+/// Returns the message id that Redis 8.8 gives these fields and values for IDMPAUTO.
+std::string content_id_of(RedisWords fields) {
+  XXH128_hash_t sum{};
+  XXH128_hash_t parity{};
+  std::string pair;
+  for (std::size_t i = 0; i + 1 < fields.size(); i += 2) {
+    pair = fields[i];
+    Encoder(pair).put(std::uint64_t{fields[i].size()});
+    pair += fields[i + 1];
+    const XXH128_hash_t hash = XXH3_128bits(pair.data(), pair.size());
+    sum = {sum.low64 + hash.low64, sum.high64 + hash.high64};
+    parity = {parity.low64 ^ hash.low64, parity.high64 ^ hash.high64};
+  }
+  return encode(sum.low64 ^ std::rotl(parity.high64, 1)) +
+         encode(sum.high64 ^ std::rotl(parity.low64, 1));
+}
+
 /// A pending entry that has been deleted has a null in place of its fields.
 bool is_deleted_entry(std::string_view entry) noexcept {
   resp::ReplyCursor cursor(entry);
@@ -74,8 +136,7 @@ bool depends_on_replica(const redis::Command& command, RedisWords words) noexcep
 void RedisEffects::derive_group_read() {
   const GroupRead read = group_read_of(write_->words);
   const auto ids = write_->words.last(write_->keys.size());
-  if (read.has_other_option ||
-      (read.claims && (!read.is_acknowledged || std::ranges::count(ids, ">") != std::ssize(ids)))) {
+  if (read.has_other_option || (read.claims && std::ranges::count(ids, ">") != std::ssize(ids))) {
     report(Effect::Kind::Opaque);
     return;
   }
@@ -107,6 +168,7 @@ void RedisEffects::derive_group_read() {
 // What CLAIM takes depends on the clock. Each entry in the reply ends with its idle time and its
 // earlier deliveries, and the new ones, for which both are 0, come last.
 void RedisEffects::derive_claiming_read(std::string_view group, std::string_view consumer) {
+  const bool is_acknowledged = group_read_of(write_->words).is_acknowledged;
   const std::int64_t now_ms = probed_time().value_or(write_->unix_ms);
   for (const EffectKey& key : write_->keys) {
     words_ = {"XGROUP", "CREATECONSUMER", key.name, group, consumer};
@@ -135,11 +197,14 @@ void RedisEffects::derive_claiming_read(std::string_view group, std::string_view
     report_ids(parts_.begin(), fresh, {});
     const Decimal fresh_count(parts_.end() - fresh);
     if (fresh != parts_.end() && narrow_to(key)) {
-      words_ = {"XREADGROUP",       "GROUP",   group, consumer, "COUNT",
-                fresh_count.text(), "STREAMS", key,   ">"};
+      words_ = {"XREADGROUP", "GROUP", group, consumer, "COUNT", fresh_count.text()};
+      if (!is_acknowledged) {
+        words_.emplace_back("NOACK");
+      }
+      words_.insert(words_.end(), {"STREAMS", key, ">"});
       report_words(Effect::Kind::KeepsExpiry);
     }
-    report_ids(fresh, parts_.end(), {"JUSTID"});
+    report_ids(fresh, is_acknowledged ? parts_.end() : fresh, {"JUSTID"});
   }
 }
 
@@ -149,62 +214,66 @@ void RedisEffects::report_claim(std::int64_t delivered_at_ms) {
   report_words(Effect::Kind::KeepsExpiry);
 }
 
-namespace {
-
-/// `words` begin with MAXLEN or MINID, and at least one more.
-std::size_t exact_trim_words(RedisWords words) {
-  return words[1] == "=" && words.size() > 2 ? 3 : 2;
-}
-
-}  // namespace
-
-// How much `~` trims depends on how a server has packed the entries.
+// How much `~` trims depends on how a server has packed the entries, so followers trim to the
+// leader's length. With ACKED, no length or id names the same entries. Followers then repeat the
+// trim, and compare the length: each server removes the oldest entries that it may remove.
 void RedisEffects::derive_trim() {
   const RedisWords words = write_->words;
-  words_ = {words[0], words[1]};
-  const Decimal length(resp::integer_of(write_->probe).value_or(0));
-  bool is_approximate = false;
-  RedisWords producer_and_id;
-  std::size_t at = 2;
-  while (at < words.size()) {
-    const bool is_trim = at + 1 < words.size() && is_among(words[at], {"maxlen", "minid"});
-    if (is_trim && words[at + 1] == "~") {
-      words_.insert(words_.end(), {"MAXLEN", length.text()});
-      is_approximate = true;
-      at += 3;
-    } else if (is_trim) {
-      const std::size_t count = exact_trim_words(words.subspan(at));
-      add_words(words.subspan(at, count));
-      at += count;
-    } else if (resp::is_word(words[at], "idmp") && at + 2 < words.size()) {
-      producer_and_id = words.subspan(at + 1, 2);
-      at += 3;
-    } else if (resp::is_word(words[at], "limit")) {
-      at += 2;
-    } else if (is_among(words[at], {"nomkstream", "keepref", "delref", "acked"})) {
-      words_.push_back(words[at++]);
-    } else {
-      break;
-    }
-  }
+  const StreamOptions options = stream_options_of(words);
   const std::optional<std::string_view> id = resp::bulk_of(write_->reply);
-  const bool has_id = id && at < words.size() && words[at].find_first_of("*0123456789") == 0;
-  if ((!has_id && at != words.size()) || (is_approximate && has_among(words_, 2, {"acked"}))) {
+  const RedisWords rest = words.subspan(options.end);
+  const bool has_id = id && !rest.empty() && rest[0].find_first_of("*0123456789") == 0;
+  if (!has_id && !rest.empty()) {
     report(Effect::Kind::Opaque);
     return;
   }
+  const bool keeps_unacknowledged = has_among(options.references, 0, {"acked"});
+  const Decimal length(resp::integer_of(write_->probe).value_or(0));
+  words_ = {words[0], words[1]};
+  add_words(options.creation);
+  add_words(options.references);
+  if (options.is_approximate() && !keeps_unacknowledged) {
+    words_.insert(words_.end(), {"MAXLEN", length.text()});
+  } else {
+    add_words(options.trim);
+    add_words(options.is_approximate() ? options.limit : RedisWords());
+  }
   if (has_id) {
     words_.push_back(*id);
-    add_words(words.subspan(at + 1));
+    add_words(rest.subspan(1));
   }
   // The effect may fail, because a repeated message gets its earlier id, which a follower refuses
   // to add again.
-  report_words(Effect::Kind::KeepsExpiry, producer_and_id.empty() ? "" : kMayFailNote);
-  if (has_id && !producer_and_id.empty()) {
-    words_ = {"XIDMPRECORD", words[1], producer_and_id[0], producer_and_id[1], *id};
-    effect_.keys.front().expiry = std::max(effect_.keys.front().expiry, kPersistent);
-    report_words(Effect::Kind::KeepsExpiry);
+  const RedisWords idempotence = has_id ? options.idempotence : RedisWords();
+  report_words(Effect::Kind::KeepsExpiry, idempotence.empty() ? "" : kMayFailNote);
+
+  effect_.keys.front().expiry = std::max(effect_.keys.front().expiry, kPersistent);
+  if (has_id && idempotence.size() == 3) {
+    report_message_id(idempotence[1], idempotence[2], *id);
+  } else if (has_id && idempotence.size() == 2) {
+    report_content_id(idempotence[1], rest.subspan(1), *id);
   }
+  if (keeps_unacknowledged && !options.trim.empty()) {
+    words_ = {"XLEN", words[1]};
+    report_words(Effect::Kind::KeepsExpiry, write_->probe);
+  }
+}
+
+void RedisEffects::report_message_id(std::string_view producer, std::string_view message,
+                                     std::string_view id) {
+  words_ = {"XIDMPRECORD", write_->words[1], producer, message, id};
+  report_words(Effect::Kind::KeepsExpiry);
+}
+
+// No command shows the id that IDMPAUTO has derived, so the follower checks content_id_of() by
+// sending the message again. A server that derives another id answers with a new entry, and the
+// follower then copies the stream.
+void RedisEffects::report_content_id(std::string_view producer, RedisWords fields,
+                                     std::string_view id) {
+  report_message_id(producer, content_id_of(fields), id);
+  words_ = {"XADD", write_->words[1], "IDMPAUTO", producer, "*"};
+  add_words(fields);
+  report_words(Effect::Kind::KeepsExpiry, write_->reply);
 }
 
 void RedisEffects::derive_claim() {

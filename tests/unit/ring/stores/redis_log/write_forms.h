@@ -82,7 +82,8 @@ inline constexpr const char* kForms[] = {
     "GEOSEARCHSTORE @d @g BYPOLYGON 3 10 30 20 30 15 45",
     // Streams
     "XADD @x NOMKSTREAM MAXLEN = 2 * f 4", "XADD @x MINID ~ 2 LIMIT 9 * f 4", "XADD @x KEEPREF MAXLEN 1 * f 4", "XADD @x DELREF MAXLEN 1 * f 4",
-    "XADD @x ACKED MAXLEN 1 * f 4", "XADD @x IDMP producer 1 * f 4", "!XADD @x IDMPAUTO producer * f 4", "XTRIM @x MAXLEN = 1",
+    "XADD @x ACKED MAXLEN 1 * f 4", "XADD @x IDMP producer 1 * f 4", "XADD @x IDMPAUTO producer * f 4",
+    "XADD @d IDMPAUTO producer * f 4 g 5", "XADD @x ACKED MAXLEN ~ 1 LIMIT 9 * f 4", "XTRIM @x MINID ~ 9 ACKED", "XTRIM @x MAXLEN = 1",
     "XTRIM @x MINID ~ 9 LIMIT 9", "XTRIM @x MAXLEN 1 KEEPREF", "XTRIM @x MAXLEN 1 DELREF", "XTRIM @x MAXLEN 1 ACKED", "XDEL @x 1", "XACK @x g 1",
     "XDELEX @x KEEPREF IDS 1 1", "XDELEX @x DELREF IDS 1 1", "XDELEX @x ACKED IDS 1 1", "XACKDEL @x g KEEPREF IDS 1 1",
     "XACKDEL @x g DELREF IDS 1 1", "XACKDEL @x g ACKED IDS 1 1", "XNACK @x g SILENT IDS 1 1", "XNACK @x g FAIL IDS 1 1 RETRYCOUNT 3",
@@ -90,6 +91,7 @@ inline constexpr const char* kForms[] = {
     "XIDMPRECORD @x producer 1 1-0", "XGROUP CREATE @d g $ MKSTREAM ENTRIESREAD 0", "XGROUP SETID @x g $ ENTRIESREAD 3",
     "XGROUP CREATECONSUMER @x g other", "XGROUP DELCONSUMER @x g c", "XGROUP DESTROY @x g", "XREADGROUP GROUP g c COUNT 1 STREAMS @x >",
     "XREADGROUP GROUP g c NOACK STREAMS @x >", "XREADGROUP GROUP g other CLAIM 0 STREAMS @x >", "XAUTOCLAIM @x g other 0 0 COUNT 1 JUSTID",
+    "XREADGROUP GROUP g other CLAIM 0 NOACK STREAMS @x >",
     "XCLAIM @x g other 0 1 3 IDLE 5 RETRYCOUNT 4 FORCE JUSTID LASTID 3", "XCLAIM @x g other 0 1 TIME 5",
     // Arrays
     "ARSET @r 1 x", "ARMSET @r 0 x 9 y", "ARINSERT @r x", "ARRING @r 2 x y z", "ARSEEK @r 7", "ARDEL @r 1", "ARDELRANGE @r 0 1",
