@@ -232,6 +232,9 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                                   .refuses_plain_frames = plan->config.refuses_plain_frames(),
                                   .has_messages = convergence_ != nullptr},
                plan->tls.listener) {
+  if (plan->convergence != nullptr) {
+    store_.guard_scripts(context.calls, plan->convergence->scripts());
+  }
   follow(std::move(plan));
 }
 

@@ -1,5 +1,6 @@
 #include "ring/node/own_store.h"
 
+#include <type_traits>
 #include <utility>
 
 #include "core/protocol/memcache/effect.h"
@@ -8,6 +9,7 @@
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/redis_ask.h"
 #include "core/request/remote_failure.h"
+#include "ring/stores/scripts/script_guard.h"
 #include "store/script/ring_form.h"
 
 namespace kvferry::ring {
@@ -50,12 +52,24 @@ OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
       is_redis_(store.protocol == StoreProtocol::Redis),
       holds_strings_(store.holds_strings) {}
 
+OwnStoreTarget::~OwnStoreTarget() = default;
+
+void OwnStoreTarget::guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog) {
+  script_guard_ = std::make_unique<convergence::ScriptGuard>(calls, catalog, *this);
+}
+
 /// A call can be intercepted only once. If a route has done so already, that route receives the
 /// pool's own error text.
 template <typename Request>
 void OwnStoreTarget::forward(call::Call& call, const Request& request) {
   if (call.outer_sink == nullptr) {
     call.outer_sink = std::exchange(call.sink, static_cast<call::ReplySink*>(this));
+  }
+  if constexpr (std::is_same_v<Request, redis::Request>) {
+    if (script_guard_ != nullptr) {
+      script_guard_->send(*store_, call, request);
+      return;
+    }
   }
   store_->send(call, request);
 }

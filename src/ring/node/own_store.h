@@ -22,6 +22,11 @@
 #include "ring/gossip/membership_states.h"
 #include "ring/gossip/node_config.h"
 
+namespace kvferry::convergence {
+class ScriptCatalog;
+class ScriptGuard;
+}  // namespace kvferry::convergence
+
 namespace kvferry::ring {
 
 /// The limit on the backlog. Further writes are refused.
@@ -39,6 +44,10 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
  public:
   /// The store must outlive this object, or be replaced by set_store().
   explicit OwnStoreTarget(const OwnStore& store);
+  ~OwnStoreTarget();
+
+  /// Passes all scripts through a ScriptGuard. The arguments must outlive the requests.
+  void guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog);
 
   /// Applies to future requests. The new store must use the same protocol as the old one.
   void set_store(const OwnStore& store) noexcept {
@@ -74,6 +83,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   void forward(call::Call& call, const Request& request);
 
   call::Target* store_;
+  std::unique_ptr<convergence::ScriptGuard> script_guard_;  // Null with `convergence: off`.
   const bool is_redis_;
   bool holds_strings_;
   NodeState state_ = NodeState::Normal;

@@ -247,6 +247,11 @@ void Coordinator::dispatch(Call& call, const Request& request, const Way& way) {
   if (engine_ != nullptr && engine_->take_refused(call, request)) {
     return;
   }
+  const auto send_eval = [&](const Request& eval) { send_by_keys(call, eval, way); };
+  if (engine_ != nullptr && way.path == Path::Unversioned &&
+      engine_->take_unversioned_script(call, request, send_eval)) {
+    return;
+  }
   switch (plan_request(request, levels_).reach) {
     case RequestPlan::Reach::Owners:
       send_by_keys(call, request, way);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <memory>
+#include <optional>
 #include <utility>
 
 #include "core/protocol/redis_commands/command_ids.h"
@@ -323,24 +325,54 @@ void EnginePath::send(call::Call& call, const memcache::Request& request, const 
 }
 
 bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
-  std::string_view refusal = script_refusal_of(request);
-  refusal = refusal.empty() ? module_refusal_of(request) : refusal;
+  const std::string_view refusal = module_refusal_of(request);
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
   }
   return !refusal.empty() || take_catalog_command(call, request);
 }
 
+bool EnginePath::take_unversioned_script(call::Call& call, const redis::Request& request,
+                                         base::Callback<void(const redis::Request&)> send) {
+  ScriptCatalog& scripts = hub_.scripts();
+  if (!scripts.has_servers) {
+    return false;
+  }
+  note_scripts(request, scripts);
+  if (request.command.id != redis::Id::Evalsha || request.args.size() < 2 || !is_versioned()) {
+    return false;
+  }
+  const std::optional<redis::ScriptDigest> digest = redis::ScriptDigest::parse(request.args[1]);
+  const std::shared_ptr<const std::string> body = digest ? scripts.find(*digest) : nullptr;
+  if (body == nullptr) {
+    ring::reject_redis(call, "NOSCRIPT No matching script. Please use EVAL.");
+    return true;
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[0] = "EVAL";
+  words[1] = *body;
+  std::string bytes;
+  resp::append_request(words, bytes);
+  send({.command = redis::command(redis::Id::Eval),
+        .args = words,
+        .arg_count = request.arg_count,
+        .bytes = bytes,
+        .version = request.version,
+        .database = request.database,
+        .client_id = request.client_id});
+  return true;
+}
+
 bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
   ScriptCatalog& scripts = hub_.scripts();
-  if (!scripts.is_active || !scripts.has_servers) {
+  if (!scripts.has_servers) {
     return false;
   }
   if (request.command.id == redis::Id::ScriptExists) {
     call::answer(call, script_exists_reply(request, scripts), call::redis_reply_code('*', '1'));
     return true;
   }
-  if (!changes_libraries(request) || scripts.forbids_listing) {
+  if (!scripts.is_active || !changes_libraries(request) || scripts.forbids_listing) {
     return false;
   }
   port_.run_keyless(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/callback.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "ring/service/engine_port.h"
 #include "ring/service/request_batcher.h"
@@ -52,6 +53,10 @@ class EnginePath final : private call::ReplySink {
 
   /// Takes a request that is refused wherever it would run, and answers it with the error.
   bool take_refused(call::Call& call, const redis::Request& request);
+  /// Takes an EVALSHA with unversioned keys, and passes it to `send` as EVAL. A replica that lacks
+  /// the script would otherwise miss the write for good.
+  bool take_unversioned_script(call::Call& call, const redis::Request& request,
+                               base::Callback<void(const redis::Request&)> send);
   /// Takes a request that concerns all keys of a database, or whose database the ring lacks.
   bool take_keyspace(call::Call& call, const redis::Request& request, ring::Consistency level);
   /// `request` has no key. It is taken if it empties the stores.

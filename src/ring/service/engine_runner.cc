@@ -108,6 +108,7 @@ void EngineRunner::on_routing(const Routing& routing) {
   store_->set_clock_correction(routing.clock_correction_ms);
   ScriptCatalog& catalog = hub_.scripts();
   catalog.has_earlier_member = routing.releases == Routing::Releases::SomeEarlier;
+  catalog.is_converting = routing.phase == Phase::Waiting || routing.phase == Phase::Switched;
   catalog.is_active = !routing.log_datacenter.empty();
   if (std::exchange(catalog.may_use_servers, routing.is_store_ready) != routing.is_store_ready) {
     scripts_.review();

@@ -239,8 +239,6 @@ void Importer::write(EngineRunner& runner, Import::Kind kind, std::string bytes,
     std::make_shared<ChunkImport>(runner, is_redis_, kind == Import::Kind::Trial, std::move(bytes),
                                   std::move(done))
         ->run();
-  } else if (const std::string_view refusal = script_refusal_of(bytes); !refusal.empty()) {
-    done({.error = std::string(refusal)});
   } else {
     Operation operation{.kind = Operation::Kind::Update};
     append_command(operation.command, {"FUNCTION", "LOAD", "REPLACE", bytes});

@@ -55,63 +55,12 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
   return set;
 }
 
-/// Removes leading blanks and one of `marks` from `text`, and returns whether that mark was there.
-bool take_mark(std::string_view& text, std::string_view hard_state) {
-  text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \t\r\n")));
-  const bool is_found = !text.empty() && hard_state.find(text.front()) != std::string_view::npos;
-  text.remove_prefix(is_found ? 1 : 0);
-  return is_found;
-}
-
-/// `text` is the Lua code that follows the word "call".
-bool calls_other_database(std::string_view text) {
-  constexpr std::string_view kQuotes = "'\"";
-  constexpr std::array<std::string_view, 4> kCommands = {"select", "swapdb", "flushall", "move"};
-  take_mark(text, "(,");
-  if (!take_mark(text, kQuotes)) {
-    return false;
-  }
-  const std::string_view name = text.substr(0, text.find_first_of(kQuotes));
-  if (std::ranges::none_of(kCommands, [name](auto one) { return resp::is_word(name, one); })) {
-    return false;
-  }
-  text.remove_prefix(name.size());
-  take_mark(text, kQuotes);
-  take_mark(text, ",");
-  take_mark(text, kQuotes);
-  const bool names_database_0 = take_mark(text, "0") && take_mark(text, ")'\"");
-  return !(resp::is_word(name, "select") && names_database_0);
-}
-
 bool is_flush_mode(std::span<const std::string_view> options) {
   return options.empty() || (options.size() == 1 && (resp::is_word(options[0], "async") ||
                                                      resp::is_word(options[0], "sync")));
 }
 
 }  // namespace
-
-std::string_view script_refusal_of(const redis::Request& request) {
-  const redis::CommandId id = request.command.id;
-  std::string_view script;
-  if ((id == redis::Id::Eval || id == redis::Id::EvalRo) && request.args.size() > 1) {
-    script = request.args[1];
-  } else if (id == redis::Id::ScriptLoad || id == redis::Id::FunctionLoad) {
-    script = request.args.back();
-  }
-  return script_refusal_of(script);
-}
-
-std::string_view script_refusal_of(std::string_view script) {
-  constexpr std::string_view kCall = "call";
-  for (std::size_t at = script.find(kCall); at != std::string_view::npos; at = script.find(kCall)) {
-    script.remove_prefix(at + kCall.size());
-    if (calls_other_database(script)) {
-      return "ERR kvferry: a ring keeps its versions in another database of the store, so a script "
-             "cannot call SELECT, SWAPDB, MOVE or FLUSHALL";
-    }
-  }
-  return {};
-}
 
 bool is_overwrite(const redis::Request& request) {
   const redis::Command& command = request.command;
@@ -143,6 +92,10 @@ std::string_view module_refusal_of(const redis::Request& request) {
   if (request.command.id < redis::Id::Unknown || !request.command.is_write()) {
     return {};
   }
+  // A server may compare only up to a zero byte, and so take this name for SELECT.
+  if (request.args.front().find('\0') != std::string_view::npos) {
+    return "ERR unknown command (kvferry: its name has a zero byte)";
+  }
   std::string name = " ";
   std::ranges::transform(request.args.front(), std::back_inserter(name), resp::small_letter);
   const bool is_search = name.starts_with(" ft.") || name.starts_with(" _ft.");
@@ -157,7 +110,10 @@ std::string_view refusal_of(const redis::Request& request, bool needs_leader) {
   if (id >= redis::Id::Unknown) [[unlikely]] {
     return module_refusal_of(request);
   }
-  const auto is_db = [](std::string_view word) { return resp::is_word(word, "db"); };
+  // A server reads an option only up to a zero byte.
+  const auto is_db = [](std::string_view word) {
+    return resp::is_word(word.substr(0, word.find('\0')), "db");
+  };
   if (std::int64_t number = 0; id == redis::Id::Copy && request.args.size() == 5 &&
                                is_db(request.args[3]) &&
                                !base::read_number(request.args[4], number)) {

@@ -31,10 +31,6 @@ std::string_view overwrite_command(const redis::Request& request, std::int64_t u
 /// nothing otherwise. If only a leader can run it, that leader's store judges the patterns of SORT.
 std::string_view refusal_of(const redis::Request& request, bool needs_leader = false);
 
-/// Returns the error for a request that runs or loads a script which names a command that could
-/// reach the version database, such as SELECT, and nothing otherwise.
-std::string_view script_refusal_of(const redis::Request& request);
-std::string_view script_refusal_of(std::string_view script);
 /// Returns the error for a module's write whose keys the ring cannot know, or "".
 std::string_view module_refusal_of(const redis::Request& request);
 /// Answers SCRIPT EXISTS with the scripts that EVALSHA would run.

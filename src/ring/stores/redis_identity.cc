@@ -326,6 +326,9 @@ bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
   link_.evicts_persistent_keys =
       evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
   commands_ = info_number(info, "total_commands_processed");
+  link_.scripts = {.cached_bytes = info_number(info, "used_memory_scripts_eval"),
+                   .evicts = !resp::info_field(info, "evicted_scripts").empty(),
+                   .has_libraries = info_number(info, "number_of_libraries") != 0};
   StoreFigures figures{.items = keys_,
                        .bytes = info_number(info, "used_memory"),
                        .limit_bytes = info_number(info, "maxmemory"),

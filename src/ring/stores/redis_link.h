@@ -63,6 +63,13 @@ struct RecordCorrection {
   Version right{};
 };
 
+/// What a server's INFO says about its scripts.
+struct ScriptFigures {
+  std::uint64_t cached_bytes = 0;  // Of their texts.
+  bool evicts = false;             // It keeps only the latest scripts of EVAL.
+  bool has_libraries = false;
+};
+
 struct RedisLink {
   /// Uses server number `index` of `pool`. `store_context` and `host` must outlive the link.
   RedisLink(const StoreContext& store_context, backend::SessionHost& host,
@@ -122,6 +129,7 @@ struct RedisLink {
   bool has_expiring_keys = false;  // Some check on this connection has found one.
   bool expires_fields = false;     // The server can give the fields of a hash an expiry time.
   bool copies_pieces = false;      // The user may run the commands for that.
+  ScriptFigures scripts;           // As of the last check.
   bool allows_evalsha = true;
   bool allows_mset = true;
   bool allows_hello = true;

@@ -63,9 +63,11 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   }
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override {
-    if (admit(keys, false, done)) {
-      reads_.read(keys, command, std::move(done));
+    if (!admit(keys, false, done)) {
+      return;
     }
+    const std::string wrapped = wrapped_form(command, keys, Wrapper::Guard);
+    reads_.read(keys, wrapped.empty() ? command : wrapped, std::move(done));
   }
   void write(const Write& write, Done<Written> done) override {
     if (!admit(write.keys, true, done)) {
@@ -221,6 +223,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
       note_clock(link_.context, unix_ms, error);
       note_lead(unix_ms, error);
     }
+    installer_.on_measured();
     StoreFigures with_clock = figures;
     with_clock.clock_lead_ms = clock_lead_ms_;
     listener_->on_store_measured(with_clock);
@@ -304,13 +307,42 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     return idle != all.end() ? *idle : all.emplace_back(link_, parts...);
   }
 
-  /// A ring with logs accepts scripts that protocol 1 could not replicate.
+  /// Returns what runs outside a log in place of `command` if that calls a script, or else "".
+  std::string wrapped_form(std::string_view command, std::span<const std::string> keys,
+                           Wrapper wrapper) {
+    std::string wrapped;
+    const redis::Command* const call = script_command_in(command, words_);
+    if (call == nullptr) {
+      return wrapped;
+    }
+    const std::uint32_t database = keys.empty() ? 0 : database_of(keys.front());
+    const WrappedScriptPtr script =
+        recorder_.append_unlogged(wrapped, *call, words_, database, wrapper);
+    if (script != nullptr && recorder_.awaits_compile_check(*script)) {
+      std::string check;
+      script->append_compile_check(check);
+      link_.session.send(check);
+      link_.session.expect(1, {}, [script](Replies replies) {
+        script->on_reply(replies.is_lost ? "" : replies.next());
+      });
+    }
+    return wrapped;
+  }
+
+  /// A ring with logs accepts scripts that protocol 1 could not replicate, so it checks their keys.
   void write_guarded(Write write, Done<Written> done) {
+    const Wrapper wrapper = recorder_.catalog().is_active ? Wrapper::Recorder : Wrapper::Guard;
     std::vector<std::string> commands;
-    if (!write.is_overwrite && recorder_.catalog().is_active) {
-      for (const std::string& command : write.commands) {
-        commands.push_back(recorder_.unordered_form(command, database_of(write.keys.front())));
+    for (std::size_t i = 0; !write.is_overwrite && i < write.commands.size(); ++i) {
+      std::string wrapped = wrapped_form(write.commands[i], write.keys, wrapper);
+      if (!wrapped.empty()) {
+        if (commands.empty()) {
+          commands.assign(write.commands.begin(), write.commands.end());
+        }
+        commands[i] = std::move(wrapped);
       }
+    }
+    if (!commands.empty()) {
       write.commands = commands;
     }
     writes_.write(write, std::move(done));

@@ -15,8 +15,7 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
   using redis::Id;
   const redis::CommandId id = request.command.id;
   find_distinct_keys(request, places_, keys_);
-  for (const std::string_view refusal :
-       {refusal_of(request, true), script_refusal_of(request), key_refusal_of(keys_)}) {
+  for (const std::string_view refusal : {refusal_of(request, true), key_refusal_of(keys_)}) {
     if (!refusal.empty()) {
       return refusal;
     }

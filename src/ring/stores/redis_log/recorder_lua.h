@@ -5,31 +5,45 @@
 // function costs time in every call. The common commands therefore take a short way, and
 // `make_general` builds the rest only when a script needs it.
 //
+// Code with a stray `end` could leave `body`. A server therefore compiles the client's code alone,
+// through kLoaderLua, before it first runs the wrapped text.
+//
 // RedisRecorder::set_text() replaces these words:
 //
 //   $KINDS      An expression in `command`, for the commands that the code names. It is 0 for one
 //               that writes no key, and false for one that needs the general way. A write of one
 //               key has 1 + its RedisProbe + 8 * its ExpiryRule.
 //   $SPECS      The fields of a table, for the same commands in lower case: false without keys,
-//   true
-//               for a read of one key, and 0 for another read. A write has its first and last key,
-//               their distance, the RedisProbe, whether the old expiry is needed, and whether the
-//               keys are a guess.
+//               true for a read of one key, and 0 for another read. A write has its first and last
+//               key, their distance, the RedisProbe, whether the old expiry is needed, and whether
+//               the keys are a guess.
+//   $INTERCEPT  kInterceptLua.
 //   $LAST_LINE  The last line of the client's code; $TAIL_LINE is the one blamed for a tail call.
 //   $VERSIONS   The version database.
 //   $MARK       kDatabaseMark.
 //   $BYTES_MAX  kScriptEffectBytesMax.
 //   $SEARCHES   kReplicableSearchCommands; $MODULE_ERROR is kModuleWriteError.
-//   $NAME       The function to call.
+//   $NAME       The function to call, or the SHA-1 of the script.
+//   $SOURCE     What a server calls the client's code in an error.
 #pragma once
 
 #include <string_view>
 
 namespace kvferry::convergence {
 
+/// Runs the last argument but one if the last argument compiles. A server caches neither of them.
+inline constexpr std::string_view kLoaderLua =
+    R"lua(local code, text = table.remove(ARGV), table.remove(ARGV)
+local chunk, problem = loadstring(code, '@user_script')
+if chunk then chunk, problem = loadstring(text, '@user_script') end
+if not chunk then return {err = 'ERR Error compiling script (new function): ' .. problem} end
+return chunk())lua";
+
 inline constexpr std::string_view kBodyHeadLua = "local body = function(redis, server, ...) ";
-/// Replaces kBodyHeadLua if the code names one of the next four parameters, or assigns to one of
-/// the first two. A server refuses that assignment at once, and the tail does so at the end.
+inline constexpr std::string_view kBodyTailLua = "\nend";
+/// These replace the two above if the code names setfenv or one of the next four parameters, or
+/// assigns to one of the first two. A server refuses that assignment at once, and the tail does so
+/// at the end. The tail also binds the globals of the wrapper, which setfenv could replace.
 inline constexpr std::string_view kReflectiveBodyHeadLua =
     "local body = function(redis, server, _G, getfenv, loadstring, load, getmetatable, "
     "setmetatable, ...) local kvferry_api, kvferry_globals = redis, _G "
@@ -39,16 +53,46 @@ end)(...)
 if redis ~= kvferry_api or server ~= kvferry_api or _G ~= kvferry_globals then
   error({err = 'ERR Attempt to modify a readonly table'})
 end
-return kvferry_result)lua";
+return kvferry_result
+end
+local redis, _G, KEYS, ARGV, cmsgpack, math, string, table = redis, _G, KEYS, ARGV, cmsgpack, math, string, table
+local error, ipairs, next, pairs, pcall, select, type, unpack = error, ipairs, next, pairs, pcall, select, type, unpack
+local getmetatable, loadstring, setmetatable, tonumber, tostring = getmetatable, loadstring, setmetatable, tonumber, tostring)lua";
+
+/// `run` calls the server. The other two are the arguments that append_script_call() adds.
+inline constexpr std::string_view kTermsLua = R"lua(
+local run, type = redis.pcall, type
+local terms, mode = table.remove(ARGV), table.remove(ARGV))lua";
+
+/// Defines `intercept`, which keeps a script in its database. It returns the reply to a call that
+/// must not reach the server. A server may compare a name or an option only up to a zero byte.
+inline constexpr std::string_view kInterceptLua = R"lua(
+local barred = {select = true, swapdb = true, flushall = true, flushdb = true, move = true, migrate = true}
+local function intercept(command, ...)
+  if string.find(command, '%z') then return run('') end
+  if command == 'pubsub' then
+    return {err = 'ERR kvferry: a script on a ring cannot count subscribers, because they are ' ..
+      'on all nodes; send PUBSUB from the client'}
+  end
+  if command == 'select' and tostring((select(2, ...))) == terms:match('^%d+', 30) then return {ok = 'OK'} end
+  local is_barred = barred[command]
+  for i = 4, command == 'copy' and select('#', ...) or 0 do
+    is_barred = is_barred or string.match(string.lower(tostring((select(i, ...)))), '^%Z*') == 'db'
+  end
+  return is_barred and {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..
+    'cannot call ' .. command:upper() .. ' in this way; send the command from the client'}
+end)lua";
+
+/// Defines `try`, the client's redis.pcall, for Wrapper::Guard.
+inline constexpr std::string_view kGuardLua = R"lua($INTERCEPT
+local function try(...) return intercept(string.lower(tostring((...))), ...) or run(...) end)lua";
+inline constexpr std::string_view kGuardEndLua = "\nreturn result";
 
 /// Defines `record`, which runs a write and adds it to `log` in the form of script_report.h.
 /// `written` has each written key, with its expiry if that is still known.
 inline constexpr std::string_view kRecordLua = R"lua(
-end
-local run, type = redis.pcall, type
-local terms, mode = table.remove(ARGV), table.remove(ARGV)
 local keys = #KEYS < 4000 and {unpack(KEYS)} or cmsgpack.unpack(cmsgpack.pack(KEYS))
-local log, count, report, written, bytes, general = {0, 0, 0, false, false, false, false, false}, 4, {false}, {}, 0
+local log, count, report, written, bytes, general = {0, 0, false, false, false, false, false}, 3, {false}, {}, 0
 
 -- Lua rounds larger integers.
 local function exact(number) return type(number) == 'number' and number < 2 ^ 53 and number end
@@ -57,7 +101,10 @@ local function probe_with(probe, words)
   if probe == 1 then return exact(run('PEXPIRETIME', words[2])) end
   if probe == 2 then
     for i = 3, #words do
-      if words[i] == '~' then return exact(run('XLEN', words[2])) end
+      local word = words[i]
+      if word == '~' or type(word) == 'string' and #word == 5 and word:lower() == 'acked' then
+        return exact(run('XLEN', words[2]))
+      end
     end
   elseif probe == 3 then
     local time = run('TIME')
@@ -126,13 +173,13 @@ local function spell(words, length)
   return size, has_changed and length < 8000 -- Lua cannot unpack more values.
 end)lua";
 
-/// Defines `make_general`, whose result runs any command. It also keeps the script in its range,
-/// server and database, and collects its messages.
+/// Defines `make_general`, whose result runs any command. It also keeps the script in its range and
+/// server, and collects its messages.
 inline constexpr std::string_view kGeneralLua = R"lua(
 local guessed
 local function make_general()
   local specs, declared, homes, message_bytes = {$SPECS}, {}, {}, 0
-  local database, tags = terms:match('^(%d+) (.*)', 30)
+  local tags = terms:match(' (.*)', 30)$INTERCEPT
   local function home_of(key)
     local home = #tags == 1 and key or ''
     for i = 1, #tags - 1, 2 do
@@ -196,45 +243,31 @@ local function make_general()
     end
     return reply
   end
-  local function refuse(words)
-    return {err = 'ERR kvferry: a script on a ring cannot flush or leave its database, so it ' ..
-      'cannot make this call of ' .. words[1]:upper() .. '; send the command from the client'}
-  end
   local function publish(words)
     if mode ~= 'logged' and mode ~= 'free' or #words ~= 3 then return run(unpack(words)) end
     message_bytes = message_bytes + #words[2] + #words[3] + 48
     if message_bytes > $BYTES_MAX then
       return {err = 'ERR kvferry: a script can publish at most $BYTES_MAX bytes; divide it'}
     end
-    log[4] = log[4] or {}
-    table.insert(log[4], {words[1]:upper(), words[2], words[3]})
+    log[3] = log[3] or {}
+    table.insert(log[3], {words[1]:upper(), words[2], words[3]})
     return 0
   end
-  local special = {publish = publish, spublish = publish, swapdb = refuse, flushall = refuse,
-    flushdb = refuse, move = refuse, migrate = refuse,
-    pubsub = function()
-      return {err = "ERR kvferry: a script on a ring cannot count subscribers, because they are " ..
-        'on all nodes; send PUBSUB from the client'}
-    end,
-    select = function(words) return words[2] == database and {ok = 'OK'} or refuse(words) end,
-    copy = function(words)
-      for i = 4, #words do
-        if words[i]:lower() == 'db' then return refuse(words) end
-      end
-    end}
   return function(...)
-    local command = tostring((...)):lower()
-    local spec, handler = specs[command], special[command]
+    local command = string.lower(tostring((...)))
+    local answer = intercept(command, ...)
+    if answer then return answer end
+    local spec, publishes = specs[command], command == 'publish' or command == 'spublish'
     if spec == nil and command:find('^_?ft%.') and not ('$SEARCHES'):find(' ' .. command .. ' ', 1, true) then
       return {err = '$MODULE_ERROR'}
     end
     local reads = spec == true or spec == 0
-    if not handler and (spec == false or reads and tags == '') then return run(...) end
+    if not publishes and (spec == false or reads and tags == '') then return run(...) end
     local words = {...}
     local size = spell(words, select('#', ...))
     if not size then return run(...) end
     for i = 3, #words do words[i] = words[i] .. '' end
-    local answer = handler and handler(words) or tags ~= '' and check_keys(command, spec, words, ...)
+    answer = publishes and publish(words) or tags ~= '' and check_keys(command, spec, words, ...)
     if answer then return answer end
     if reads or mode ~= 'logged' and mode ~= 'free' then return run(...) end
     if #words >= 8000 then return write(spec, words, size, ...) end
@@ -242,8 +275,8 @@ local function make_general()
   end
 end)lua";
 
-/// Defines `api`, the client's `redis` table.
-inline constexpr std::string_view kApiLua = R"lua(
+/// Defines `try`, the client's redis.pcall, for Wrapper::Recorder.
+inline constexpr std::string_view kRecordingCallLua = R"lua(
 local function try(...)
   local command, key = ...
   local kind = mode == 'free' and ($KINDS)
@@ -276,11 +309,18 @@ local function try(...)
     written[key] = kind > 8 and kind <= 24 and before or true
   end
   return reply
-end
+end)lua";
+
+/// Defines `api`, the client's `redis` table. Its set_repl only checks the arguments, because a
+/// write that is missing from a server's append-only file would come undone under its new version.
+inline constexpr std::string_view kApiLua = R"lua(
 local methods = setmetatable({pcall = try, call = function(...)
   local reply = try(...)
   if type(reply) == 'table' and reply.err then error(reply) end
   return reply
+end, set_repl = function(...)
+  redis.set_repl(...)
+  redis.set_repl(redis.REPL_ALL)
 end}, {__index = redis})
 local api = setmetatable({}, {__index = methods, __newindex = redis, __metatable = false})
 local given)lua";
@@ -326,7 +366,8 @@ local function start()
     if type(entry) == 'table' then entry, code = entry.function_name, entry.callback end
     if entry == '$NAME' then callback = code end
   end
-  if mode ~= 'read' and not redis.acl_check_cmd('FCALL', '$NAME', 0) then
+  local may_call = redis.acl_check_cmd('FCALL', '$NAME', 0)
+  if not may_call and not (mode == 'read' and redis.acl_check_cmd('FCALL_RO', '$NAME', 0)) then
     return {err = "NOPERM this user has no permissions to run the 'fcall' command"}
   end
   body(unpack(given or {api, api}))
@@ -336,19 +377,25 @@ local function start()
   return (callback(KEYS, ARGV))
 end)lua";
 
-/// Runs `start`, and returns the report. Lua cannot find the records of undeclared keys, so it
-/// stores commands that name them in `kvf:pending`. If the writes are too large to report, that
-/// value names all written keys, and replaces the calls.
+/// Runs `start`, and sets `result`. An error gets the location that a server would add. Afterwards
+/// no call reaches the server, not even from a finalizer of the client's code.
 inline constexpr std::string_view kRunnerLua = R"lua(
 local _, result = xpcall(start, function(problem)
-  log[1] = $TAIL_LINE
+  local line = $TAIL_LINE
   for level = 3, 5 do
     local at = tonumber(select(2, pcall(error, '', level)):match(':(%d+): $') or '')
-    if at and at <= $LAST_LINE then log[1] = at break end
+    if at and at <= $LAST_LINE then line = at break end
   end
-  if type(problem) ~= 'table' then return {err = 'ERR ' .. tostring(problem)} end
-  return {err = type(problem.err) == 'string' and problem.err or 'ERR unknown error'}
+  local text = type(problem) ~= 'table' and 'ERR ' .. tostring(problem) or problem.err
+  text = type(text) == 'string' and text:gsub('user_script:', '$SOURCE:', 1) or 'ERR unknown error'
+  return {err = text .. ' script: $NAME, on @$SOURCE:' .. line .. '.'}
 end)
+run = nil)lua";
+
+/// Returns the report. Lua cannot find the records of undeclared keys, so it stores commands that
+/// name them in `kvf:pending`. If the writes are too large to report, that value names all written
+/// keys, and replaces the calls.
+inline constexpr std::string_view kReportLua = R"lua(
 if mode == 'unordered' then return result end
 local copies = bytes > $BYTES_MAX
 for i = 1, copies and 0 or #keys do
@@ -365,16 +412,16 @@ if guessed or next(written) then
     pending[#pending + 1] = '*' .. #guessed[i] .. '\r\n'
     for _, word in ipairs(guessed[i]) do pending[#pending + 1] = '$' .. #word .. '\r\n' .. word .. '\r\n' end
   end
-  pending, log[2] = table.concat(pending), 1
+  pending, log[1] = table.concat(pending), 1
   redis.call('SELECT', '$VERSIONS')
-  if type(run('HSET', 'kvf:pending', terms:sub(1, 12), pending)) == 'table' then
-    run('DEL', 'kvf:staging')
-    run('HSET', 'kvf:pending', terms:sub(1, 12), pending)
+  if type(redis.pcall('HSET', 'kvf:pending', terms:sub(1, 12), pending)) == 'table' then
+    redis.pcall('DEL', 'kvf:staging')
+    redis.pcall('HSET', 'kvf:pending', terms:sub(1, 12), pending)
   end
-  if copies then log, report, count = {log[1], 2, 0, log[4], pending}, {false}, 5 end
+  if copies then log, report, count = {2, 0, log[3], pending}, {false}, 4 end
 end
-for i = count + 1, 8 do log[i] = nil end
-log[3] = #report - 1
+for i = count + 1, 7 do log[i] = nil end
+log[2] = #report - 1
 report[1] = cmsgpack.pack(log)
 report[#report + 1] = result
 return report)lua";

@@ -17,6 +17,8 @@ constexpr std::string_view kWriteAmongReadsError =
 /// An aborted transaction is retried this often. The first retry merges no commands, so it shows
 /// which requests the second must leave out.
 constexpr int kTransactionRetriesMax = 2;
+/// One work has the server compile at most this many scripts in advance.
+constexpr std::size_t kCompileChecksMax = 64;
 /// Beyond this size of an entry's effects, followers copy the keys of its further scripts.
 constexpr std::size_t kEntryEffectBytesMax = 4 * kScriptEffectBytesMax;
 
@@ -74,15 +76,42 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
 
 void RedisExecute::begin() {
   if (needs_libraries()) {
+    listing_number_ = recorder_.catalog().begin_listing();
     send(kListLibraries, 1);
     then<&RedisExecute::on_libraries>();
   } else {
-    run();
+    check_scripts();
   }
 }
 
 void RedisExecute::on_libraries(ReplyList replies) {
-  recorder_.set_libraries(replies.front());
+  recorder_.on_listed(listing_number_, replies.front());
+  check_scripts();
+}
+
+// Without this round trip, the server would compile the wrapper for each call of a new script, of
+// which a batch can have thousands.
+void RedisExecute::check_scripts() {
+  wrap_scripts();
+  std::string checks;
+  for (const Request& request : requests_) {
+    if (request.is_wrapped && recorder_.awaits_compile_check(*request.script) &&
+        checked_.size() < kCompileChecksMax && std::ranges::count(checked_, request.script) == 0) {
+      checked_.emplace_back(request.script)->append_compile_check(checks);
+    }
+  }
+  if (checked_.empty()) {
+    run();
+  } else {
+    send(checks, checked_.size());
+    then<&RedisExecute::on_scripts_checked>();
+  }
+}
+
+void RedisExecute::on_scripts_checked(ReplyList replies) {
+  for (std::size_t i = 0; i < checked_.size(); ++i) {
+    checked_[i]->on_reply(replies[i]);
+  }
   run();
 }
 
@@ -286,8 +315,12 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
                           (request.command->flags & redis::kReadonly) == 0 &&
                           (script == nullptr || !script->is_read_only);
   if (script != nullptr && request.is_wrapped) {
-    if (report_.read(reply, *script)) {
-      script->is_loaded = true;
+    script->on_reply(reply);
+    if (script->wrapper == Wrapper::Guard) {
+      return reply;  // The server has let it only read.
+    }
+    if (report_.read(reply)) {
+      script->is_loaded = script->is_loaded || request.is_cached;
       report_.derive(effects_, uses_of(request), unix_ms_);
       if (report_.has_pending_keys()) {
         owed_.pending_fields.push_back(pending_field(request));
@@ -300,7 +333,6 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
     // The wrapper catches the script's errors, so one with a location is the wrapper's own.
     may_have_written =
         !is_redis_error(reply) || reply.find(kScriptLocation) != std::string_view::npos;
-    reply = report_.read_failure(reply, *script);
   }
   if (may_have_written) {
     effects_.report_opaque(uses_of(request));
@@ -444,6 +476,7 @@ void RedisExecute::finish(StoreOutcome outcome) {
   settlement_.clear();
   owed_.clear();
   lookups_.clear();
+  checked_.clear();
   pending_prefix_.clear();
   end_work();
   done(outcome == StoreOutcome::Failed ? LogExecuted{} : std::move(executed));

@@ -5,6 +5,7 @@
 // only round trip. These cases add one:
 //
 // - FCALL needs the source of its library first, unless the recorder is known to have it.
+// - The server is about to cache a script whose code it has not yet compiled alone.
 // - The server refuses the transaction, because it is full or forbids a command. A script then
 //   stores the records and the hard state, and the commands follow one by one. Clients'
 //   transactions that could stop halfway are left out, and without forbidden commands the others
@@ -64,6 +65,7 @@ class RedisExecute : public RedisWork {
     bool is_understood = false;  // It is a built-in command whose keys were found.
     bool is_script = false;
     bool is_wrapped = false;
+    bool is_cached = false;  // The server has got the wrapped text as a script, or its digest.
     bool wants_resp3 = false;
     std::uint32_t switches = 0;
     bool probes_keys = false;
@@ -86,8 +88,11 @@ class RedisExecute : public RedisWork {
   // These compose the commands.
   void add_request(std::size_t step);
   void add_write(Request& request);
+  Wrapper wrapper_for(const Request& request) const;
   bool needs_libraries();
-  void find_scripts();
+  /// Sets Request::script, and counts the calls.
+  void wrap_scripts();
+  bool has_one_script() const;
   /// Refuses all parts of each transaction that has a refused part.
   void discard_transactions();
   /// Refuses requests for their replies in an aborted transaction.
@@ -103,13 +108,15 @@ class RedisExecute : public RedisWork {
   void compose(Mode mode);
   void add_commands(Request& request, std::uint64_t texts_before);
   void add_addition_probes(const Request& request);
-  void add_script_call(const Request& request, std::uint64_t texts_before);
+  void add_script_call(Request& request, std::uint64_t texts_before);
 
   // These are the round trips.
   template <void (RedisExecute::*Next)(ReplyList)>
   void then();
   void begin();
   void on_libraries(ReplyList replies);
+  void check_scripts();
+  void on_scripts_checked(ReplyList replies);
   void run();
   void run_transaction();
   /// Takes in the replies to `records_`, and returns false if that closes the store.
@@ -155,7 +162,9 @@ class RedisExecute : public RedisWork {
   CommandList settlement_;         // `owed_`, if it cannot wait.
   CommandList lookups_;
   std::string pending_prefix_;
-  int aborts_ = 0;  // How often the server has refused the transaction.
+  std::uint64_t listing_number_ = 0;       // From ScriptCatalog::begin_listing().
+  std::vector<WrappedScriptPtr> checked_;  // The server is compiling their code.
+  int aborts_ = 0;                         // How often the server has refused the transaction.
   Mode mode_ = Mode::Transaction;
   bool has_one_script_ = false;  // All writes call the same wrapped script.
   bool skips_counter_probes_ = false;

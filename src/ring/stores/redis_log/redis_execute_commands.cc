@@ -76,7 +76,7 @@ void RedisExecute::add_request(std::size_t step) {
     return;
   }
   request.is_write = decoded_.kind != LogRequest::Kind::Read;
-  if (!request.is_write && !is_among(results_[0], {"eval_ro", "evalsha_ro", "fcall_ro"})) {
+  if (!request.is_write && !is_script_name(results_[0])) {
     return;
   }
   const redis::Command& command = *redis::resolve(results_).command;
@@ -125,35 +125,46 @@ void RedisExecute::add_write(Request& request) {
   }
 }
 
+Wrapper RedisExecute::wrapper_for(const Request& request) const {
+  const bool is_confined = !recorder_.tags(work_.has_other_ranges).empty();
+  const bool only_reads = (request.command->flags & redis::kReadonly) != 0;
+  return only_reads && !is_confined ? Wrapper::Guard : Wrapper::Recorder;
+}
+
 bool RedisExecute::needs_libraries() {
   return std::ranges::any_of(requests_, [this](const Request& request) {
     return request.is_script && is_function_call(*request.command) &&
-           (!recorder_.catalog().is_active ||
-            recorder_.wrap(*request.command, words_of(request)[1]) == nullptr);
+           (!recorder_.catalog().is_active || recorder_.wrap(*request.command, words_of(request)[1],
+                                                             wrapper_for(request)) == nullptr);
   });
 }
 
-void RedisExecute::find_scripts() {
-  const bool is_confined = !recorder_.tags(work_.has_other_ranges).empty();
-  const Request* last = nullptr;
-  has_one_script_ = true;
+void RedisExecute::wrap_scripts() {
   for (Request& request : requests_) {
+    if (request.is_script && request.refusal.empty()) {
+      request.script = recorder_.wrap(*request.command, words_of(request)[1], wrapper_for(request));
+    }
+    request.is_wrapped = request.script != nullptr && !request.script->text.empty();
+    if (request.is_wrapped) {
+      ++request.script->calls;
+    }
+  }
+}
+
+bool RedisExecute::has_one_script() const {
+  const WrappedScript* last = nullptr;
+  for (const Request& request : requests_) {
     if (request.command == nullptr || !request.refusal.empty()) {
       continue;
     }
-    if (request.is_script && request.script == nullptr) {
-      request.script = recorder_.wrap(*request.command, words_of(request)[1]);
+    const bool is_loaded_write =
+        request.is_write && request.is_wrapped && request.script->is_loaded;
+    if (!is_loaded_write || (last != nullptr && last != request.script.get())) {
+      return false;
     }
-    const WrappedScript* const script = request.script.get();
-    const bool has_wrapper = script != nullptr && !script->text.empty();
-    const bool may_write = has_wrapper && request.is_write && !script->is_read_only;
-    request.is_wrapped = has_wrapper && (is_confined || script->names_pubsub || may_write);
-    const bool is_loaded_write = request.is_write && request.is_wrapped && script->is_loaded;
-    has_one_script_ =
-        has_one_script_ && is_loaded_write && (last == nullptr || last->script == request.script);
-    last = &request;
+    last = request.script.get();
   }
-  has_one_script_ = has_one_script_ && last != nullptr;
+  return last != nullptr;
 }
 
 void RedisExecute::discard_transactions() {
@@ -263,7 +274,7 @@ bool RedisExecute::use_resp3(bool is_resp3) {
 void RedisExecute::compose(Mode mode) {
   mode_ = mode;
   discard_transactions();
-  find_scripts();
+  has_one_script_ = has_one_script();
   commands_.clear();
   commands_.add() += "*1\r\n$6\r\nDBSIZE\r\n";
   skips_counter_probes_ =
@@ -292,12 +303,9 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   add_addition_probes(request);
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
-  } else if (request.is_script && is_call_by_digest(*request.command)) {
-    if (request.script == nullptr) {
-      commands_.add() += kUnknownScriptCall;
-    } else {
-      append_script_call(commands_.add(), {"EVAL", request.script->body}, words_of(request), {});
-    }
+  } else if (request.is_script) {
+    recorder_.append_unwrapped(commands_.add(), request.script.get(), *request.command,
+                               words_of(request));
   } else if (request.is_understood && request.command->id == redis::Id::Restore) {
     const std::string staged = staged_restore_command(link_, request.database, words_of(request));
     commands_.add() += staged.empty() ? request.bytes : staged;
@@ -334,7 +342,7 @@ std::string RedisExecute::pending_field(const Request& request) const {
 
 // A script that the server has forgotten cannot run after the writes that follow it. So its text is
 // sent once in each transaction, unless there are no other writes or the client expects NOSCRIPT.
-void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_before) {
+void RedisExecute::add_script_call(Request& request, std::uint64_t texts_before) {
   WrappedScript& script = *request.script;
   const bool is_kept =
       script.is_loaded && recorder_.texts_sent - script.sent_at < kServerScriptsKept;
@@ -343,21 +351,22 @@ void RedisExecute::add_script_call(const Request& request, std::uint64_t texts_b
   const bool expects_noscript = is_kept && is_call_by_digest(*request.command);
   const bool sends_digest =
       allows_digest && (has_one_script_ || is_in_transaction || expects_noscript);
-  if (!sends_digest) {
-    script.sent_at = ++recorder_.texts_sent;
-  }
   if (pending_prefix_.empty()) {
     pending_prefix_ = pending_prefix(std::ranges::max(work_.steps, {}, &LogStep::version).version);
   }
-  const std::string_view name = request.is_write ? "EVAL" : "EVAL_RO";
-  append_script_call(commands_.add(),
-                     {sends_digest ? "EVALSHA" : name, sends_digest ? script.digest : script.text},
-                     words_of(request),
-                     {.mode = request.is_write && !script.is_read_only ? "logged" : "read",
-                      .database = request.database,
-                      .tags = recorder_.tags(work_.has_other_ranges),
-                      .field = pending_field(request),
-                      .prefix = pending_prefix_});
+  const std::string field = pending_field(request);
+  const bool may_write = (request.command->flags & redis::kReadonly) == 0 && !script.is_read_only;
+  const ScriptTerms terms{.mode = may_write ? "logged" : "read",
+                          .database = request.database,
+                          .tags = recorder_.tags(work_.has_other_ranges),
+                          .field = field,
+                          .prefix = pending_prefix_};
+  if (sends_digest) {
+    append_script_call(commands_.add(), {"EVALSHA", script.digest}, words_of(request), terms);
+  } else {
+    recorder_.append_call(commands_.add(), script, *request.command, words_of(request), terms);
+  }
+  request.is_cached = script.stage == WrappedScript::Stage::Cached;
 }
 
 }  // namespace kvferry::convergence

@@ -4,14 +4,18 @@
 #include <array>
 #include <map>
 #include <set>
+#include <utility>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/script_cache.h"
+#include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/channel.h"
+#include "ring/stores/redis_link.h"
 #include "ring/stores/redis_log/recorder_lua.h"
 #include "ring/stores/resp_text.h"
 
@@ -100,15 +104,15 @@ void append_filled(std::string& out, std::string_view code,
 struct CodeSurvey {
   std::string kinds{};
   std::string specs{};
-  bool names_pubsub = false;
   bool is_reflective = false;
   bool is_repeatable = true;
 };
 
 bool is_reflective(std::string_view previous, std::string_view word, std::string_view rest) {
   const bool is_assigned = previous != "local" && (rest.starts_with(" =") || rest.starts_with('='));
-  const bool reaches_globals =
-      word == "_G" || word == "getfenv" || word == "loadstring" || word == "load";
+  constexpr std::array<std::string_view, 5> kReflection = {"_G", "getfenv", "setfenv", "loadstring",
+                                                           "load"};
+  const bool reaches_globals = std::ranges::count(kReflection, word) != 0;
   const bool replaces_api = is_assigned && (word == "redis" || word == "server");
   return reaches_globals || replaces_api;
 }
@@ -143,7 +147,6 @@ CodeSurvey survey_code(std::string_view code) {
     const redis::Command& command = redis::command(id);
     survey.specs.append("['").append(command.name).append("']=").append(lua_spec_of(command));
     survey.specs += ',';
-    survey.names_pubsub = survey.names_pubsub || command.name == "pubsub";
     survey.is_repeatable =
         survey.is_repeatable &&
         redis::facts(command).tips.find("nondeterministic") == std::string_view::npos;
@@ -155,9 +158,10 @@ bool is_same_name(std::string_view one, std::string_view other) noexcept {
   return std::ranges::equal(one, other, {}, resp::small_letter, resp::small_letter);
 }
 
-/// Returns the first line of a script with its line end if it is a shebang, and otherwise "".
-std::string_view shebang_in(std::string_view code) noexcept {
-  return code.starts_with("#!") ? code.substr(0, code.find('\n') + 1) : std::string_view();
+/// Returns the first line of a script without its line end if it is a shebang, and otherwise "".
+/// A server compiles what follows it.
+std::string_view shebang_in(std::string_view body) noexcept {
+  return body.starts_with("#!") ? body.substr(0, body.find('\n')) : std::string_view();
 }
 
 /// Returns the shebang of a script that has the flags in the array `reply`.
@@ -169,7 +173,11 @@ std::string shebang_with(std::string_view reply) {
   for (std::string_view flag; cursor.text(flag);) {
     flags.append(flags.empty() ? " flags=" : ",").append(flag);
   }
-  return "#!lua" + flags + "\n";
+  return "#!lua" + flags;
+}
+
+std::string_view text_named(std::string_view pairs, std::string_view name) {
+  return resp::bulk_of(value_named(pairs, name)).value_or("");
 }
 
 /// Returns the tags of ScriptTerms for a placement with this `hash_tag`.
@@ -177,17 +185,36 @@ std::string tags_for(std::string_view hash_tag) {
   return std::string(hash_tag.size() == 2 ? hash_tag : kDeclaredKeysOnly);
 }
 
-/// Splits `bytes` into `words`, and returns their command if it is a valid call of a script.
+/// Returns the Lua code that follows the client's.
+std::vector<std::string_view> wrapper_parts(const WrappedScript& script, bool is_reflective) {
+  std::vector<std::string_view> parts = {is_reflective ? kReflectiveBodyTailLua : kBodyTailLua,
+                                         kTermsLua};
+  const bool records = script.wrapper == Wrapper::Recorder;
+  if (records) {
+    parts.insert(parts.end(), {kRecordLua, kGeneralLua, kRecordingCallLua});
+  } else {
+    parts.push_back(kGuardLua);
+  }
+  parts.insert(parts.end(), {kApiLua, is_reflective ? kReflectionLua : "",
+                             script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua,
+                             records ? kReportLua : kGuardEndLua});
+  return parts;
+}
+
+}  // namespace
+
 const redis::Command* script_command_in(std::string_view bytes,
                                         std::vector<std::string_view>& words) {
-  if (!resp::split_words(bytes, words) || words.empty()) {
+  if (!resp::split_words(bytes, words) || words.empty() || !is_script_name(words.front())) {
     return nullptr;
   }
   const redis::Command* const command = redis::resolve(words).command;
   return is_script_call(*command, words) ? command : nullptr;
 }
 
-}  // namespace
+bool is_script_name(std::string_view name) noexcept {
+  return is_among(name, {"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"});
+}
 
 bool is_script_call(const redis::Command& command, RedisWords words) noexcept {
   std::size_t key_count = 0;
@@ -204,7 +231,7 @@ bool is_call_by_digest(const redis::Command& command) noexcept {
 }
 
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
-                        const ScriptTerms& terms) {
+                        const ScriptTerms& terms, RedisWords more) {
   const Decimal database(terms.database);
   constexpr std::size_t kFieldAndPrefixBytes = 12 + 1 + kVersionBytes;
   std::string rest = std::string(terms.field).append(terms.prefix);
@@ -213,13 +240,32 @@ void append_script_call(std::string& out, std::array<std::string_view, 2> head, 
   const std::array<std::string_view, 2> tail = {
       terms.mode == "logged" && terms.tags.empty() ? "free" : terms.mode, rest};
   const std::size_t tail_size = terms.mode.empty() ? 0 : tail.size();
-  append_array_header(out, words.size() + tail_size);
+  append_array_header(out, words.size() + tail_size + more.size());
   for (const RedisWords part :
-       {RedisWords(head), words.subspan(2), RedisWords(tail).first(tail_size)}) {
+       {RedisWords(head), words.subspan(2), RedisWords(tail).first(tail_size), more}) {
     for (const std::string_view word : part) {
       append_bulk(out, word);
     }
   }
+}
+
+// The added flag lets a full or read-only server answer, as it would to SCRIPT LOAD. The key is
+// unused, but a pool may refuse scripts without one.
+void append_load_substitute(std::string& out, std::string_view body) {
+  const std::string_view shebang = shebang_in(body);
+  std::string loader(shebang);
+  if (shebang.empty()) {
+    loader = kLoaderLua;
+  } else if (shebang.size() < body.size()) {
+    loader.append(" flags=no-writes\n").append(kLoaderLua);
+  }
+  append_command(out, {"EVAL", loader, "1", "kvf:staging", redis::ScriptDigest::of(body).text(),
+                       "return ARGV[1]", body.substr(shebang.size())});
+}
+
+void WrappedScript::append_compile_check(std::string& out) const {
+  append_command(out, {"EVAL", kLoaderLua, "0", "return 1",
+                       std::string_view(body).substr(shebang_in(body).size())});
 }
 
 RedisRecorder::RedisRecorder(const NodeStoreOptions& options, const backend::PoolOptions& pool)
@@ -236,29 +282,30 @@ RedisRecorder::RedisRecorder(const NodeStoreOptions& options, const backend::Poo
 
 // The client's code keeps its line numbers. A tail call leaves no trace of its line, so an error in
 // one is ascribed to the first line that has one.
-void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
-                             std::string_view code) {
-  if (bytes_ > kWrappedScriptBytesMax) {
-    forget_scripts();
-  }
-  bytes_ += (2 * (shebang.size() + code.size())) + (2 * kGeneralLua.size());
-  script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
-  const CodeSurvey survey = survey_code(code);
-  script.is_repeatable = survey.is_repeatable;
-  script.names_pubsub = survey.names_pubsub;
-  if (code.starts_with("#!")) {
+void RedisRecorder::set_text(WrappedScript& script) {
+  const std::string_view body = script.body;
+  const std::string_view shebang = shebang_in(body);
+  if (!shebang.empty() && shebang.size() == body.size()) {
     return;
   }
+  const std::string_view first_line = body.substr(0, shebang.empty() ? 0 : shebang.size() + 1);
+  const std::string_view code = body.substr(first_line.size());
+  const CodeSurvey survey = survey_code(code);
+  script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
+  script.is_repeatable = survey.is_repeatable;
+  script.loader.append(first_line).append(kLoaderLua);
+
   const auto line_at = [&](std::size_t offset) {
     return std::to_string(std::ranges::count(code.substr(0, offset), '\n') +
                           (shebang.empty() ? 1 : 2));
   };
   std::string& text = script.text;
-  text.append(shebang).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
+  text.append(first_line).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
   text += code;
   const std::map<std::string_view, std::string> values = {
       {"$KINDS", survey.kinds + "false"},
       {"$SPECS", survey.specs},
+      {"$INTERCEPT", std::string(kInterceptLua)},
       {"$LAST_LINE", line_at(code.size())},
       {"$TAIL_LINE", line_at(code.find("return redis.call"))},
       {"$VERSIONS", version_db_},
@@ -266,73 +313,126 @@ void RedisRecorder::set_text(WrappedScript& script, std::string_view shebang,
       {"$BYTES_MAX", std::to_string(kScriptEffectBytesMax)},
       {"$SEARCHES", std::string(kReplicableSearchCommands)},
       {"$MODULE_ERROR", std::string(kModuleWriteError)},
-      {"$NAME", script.name}};
-  for (const std::string_view part :
-       {survey.is_reflective ? kReflectiveBodyTailLua : "", kRecordLua, kGeneralLua, kApiLua,
-        survey.is_reflective ? kReflectionLua : "",
-        script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua}) {
+      {"$NAME", script.name},
+      {"$SOURCE", script.is_function ? "user_function" : "user_script"}};
+  for (const std::string_view part : wrapper_parts(script, survey.is_reflective)) {
     append_filled(text, part, values);
   }
-  script.digest = redis::ScriptDigest::of(script.text).text();
+  script.digest = redis::ScriptDigest::of(text).text();
 }
 
-WrappedScriptPtr RedisRecorder::wrap(const redis::Command& command, std::string_view subject) {
-  if (const std::uint64_t flushes = catalog_.flushes(); flushes != flushes_) {
-    flushes_ = flushes;
+WrappedScriptPtr RedisRecorder::wrap(const redis::Command& command, std::string_view subject,
+                                     Wrapper wrapper) {
+  const std::uint64_t flushes = catalog_.flushes();
+  if (std::exchange(flushes_, flushes) != flushes) {
     forget_scripts();
   }
   if (is_function_call(command)) {
-    return wrap_function(subject);
+    return wrap_function(subject, wrapper);
   }
-  return is_call_by_digest(command) ? find_script(subject) : wrap_script(subject);
+  return is_call_by_digest(command) ? find_script(subject, wrapper) : wrap_script(subject, wrapper);
 }
 
 void RedisRecorder::forget_scripts() {
-  by_body_.clear();
-  by_digest_.clear();
-  functions_.clear();
+  guarded_ = {};
+  recorded_ = {};
   bytes_ = 0;
 }
 
-WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body) {
-  if (const auto found = by_body_.find(body); found != by_body_.end()) {
+void RedisRecorder::make_room_for(const WrappedScript& script) {
+  if (bytes_ > kWrappedScriptBytesMax) {
+    forget_scripts();
+  }
+  bytes_ += sizeof(script) + script.body.size() + script.text.size() + script.loader.size();
+}
+
+WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body, Wrapper wrapper) {
+  Scripts& scripts = scripts_of(wrapper);
+  if (const auto found = scripts.by_body.find(body); found != scripts.by_body.end()) {
     return found->second;
   }
   auto script = std::make_shared<WrappedScript>();
   script->body = body;
   script->name = redis::ScriptDigest::of(body).text();
-  const std::string_view shebang = shebang_in(body);
-  set_text(*script, shebang, body.substr(shebang.size()));
-  by_body_.emplace(script->body, script);
-  by_digest_.emplace(script->name, script);
+  script->wrapper = wrapper;
+  set_text(*script);
+  make_room_for(*script);
+  scripts.by_body.emplace(script->body, script);
+  scripts.by_digest.emplace(script->name, script);
   return script;
 }
 
-WrappedScriptPtr RedisRecorder::find_script(std::string_view digest) {
-  if (const auto found = by_digest_.find(digest); found != by_digest_.end()) {
+WrappedScriptPtr RedisRecorder::find_script(std::string_view digest, Wrapper wrapper) {
+  const Scripts& scripts = scripts_of(wrapper);
+  if (const auto found = scripts.by_digest.find(digest); found != scripts.by_digest.end()) {
     return found->second;
+  }
+  const Scripts& others = wrapper == Wrapper::Guard ? recorded_ : guarded_;
+  if (const auto found = others.by_digest.find(digest); found != others.by_digest.end()) {
+    const WrappedScriptPtr other = found->second;  // Wrapping may make the recorder forget it.
+    return wrap_script(other->body, wrapper);
   }
   const std::optional<redis::ScriptDigest> parsed = redis::ScriptDigest::parse(digest);
   const std::shared_ptr<const std::string> body = parsed ? catalog_.find(*parsed) : nullptr;
-  return body == nullptr ? nullptr : wrap_script(*body);
+  return body == nullptr ? nullptr : wrap_script(*body, wrapper);
 }
 
-std::string RedisRecorder::unordered_form(std::string_view bytes, std::uint32_t database) {
-  std::vector<std::string_view> words;
-  const redis::Command* const command = script_command_in(bytes, words);
-  if (command == nullptr) {
-    return std::string(bytes);
+bool RedisRecorder::awaits_compile_check(const WrappedScript& script) const noexcept {
+  return script.stage == WrappedScript::Stage::Uncached && !script.text.empty() &&
+         catalog_.may_cache(script.calls);
+}
+
+void RedisRecorder::append_call(std::string& out, WrappedScript& script,
+                                const redis::Command& command, RedisWords words,
+                                const ScriptTerms& terms) {
+  using Stage = WrappedScript::Stage;
+  KVF_CHECK(!script.text.empty() && !terms.mode.empty());
+  if (script.stage == Stage::Compiled && catalog_.may_cache(script.calls)) {
+    catalog_.on_cached(script.text.size());
+    script.stage = Stage::Cached;
   }
-  std::string out;
-  const WrappedScriptPtr script = wrap(*command, words[1]);
-  if (script != nullptr && !script->text.empty()) {
-    ++texts_sent;
-    append_script_call(out, {"EVAL", script->text}, words,
-                       {.mode = "unordered", .database = database, .tags = kDeclaredKeysOnly});
+  const std::string_view name = (command.flags & redis::kReadonly) != 0 ? "EVAL_RO" : "EVAL";
+  if (script.stage == Stage::Cached) {
+    script.sent_at = ++texts_sent;
+    append_script_call(out, {name, script.text}, words, terms);
+    return;
+  }
+  const std::size_t shebang_bytes = shebang_in(script.body).size();
+  const std::array<std::string_view, 2> chunks = {
+      std::string_view(script.text).substr(shebang_bytes),
+      std::string_view(script.body).substr(shebang_bytes)};
+  append_script_call(out, {name, script.loader}, words, terms, chunks);
+}
+
+void RedisRecorder::append_unwrapped(std::string& out, const WrappedScript* script,
+                                     const redis::Command& command, RedisWords words) const {
+  const bool is_function = is_function_call(command);
+  if (is_function && (script != nullptr || catalog_.forbids_listing)) {
+    resp::append_request(words, out);
+  } else if (script == nullptr) {
+    out += is_function ? kUnknownFunctionCall : kUnknownScriptCall;
   } else {
-    out = script == nullptr && is_call_by_digest(*command) ? kUnknownScriptCall : bytes;
+    append_script_call(out, {"EVAL", script->body}, words, {});
   }
-  return out;
+}
+
+WrappedScriptPtr RedisRecorder::append_unlogged(std::string& out, const redis::Command& command,
+                                                RedisWords words, std::uint32_t database,
+                                                Wrapper wrapper) {
+  WrappedScriptPtr script = wrap(command, words[1], wrapper);
+  if (script == nullptr || script->text.empty()) {
+    append_unwrapped(out, script.get(), command, words);
+    return nullptr;
+  }
+  ++script->calls;
+  ScriptTerms terms{.mode = "unordered", .database = database};
+  if (wrapper == Wrapper::Recorder) {
+    terms.tags = kDeclaredKeysOnly;
+  } else if (script->is_read_only) {
+    terms.mode = "read";
+  }
+  append_call(out, *script, command, words, terms);
+  return script;
 }
 
 bool RedisRecorder::is_repeatable(std::string_view bytes) {
@@ -341,39 +441,54 @@ bool RedisRecorder::is_repeatable(std::string_view bytes) {
   if (command == nullptr) {
     return words.empty() || !depends_on_replica(*redis::resolve(words).command, words);
   }
-  const WrappedScriptPtr script = wrap(*command, words[1]);
+  const WrappedScriptPtr script = wrap(*command, words[1], Wrapper::Recorder);
   return script != nullptr && script->is_repeatable;
 }
 
-void RedisRecorder::set_libraries(std::string_view reply) {
-  if (reply != libraries_) {
-    libraries_ = reply;
-    functions_.clear();
+void RedisRecorder::on_listed(std::uint64_t number, std::string_view reply) {
+  if (!reply.empty() && outage_advice(reply).empty()) {
+    catalog_.end_listing(number, reply);
   }
 }
 
-WrappedScriptPtr RedisRecorder::wrap_function(std::string_view name) {
-  if (const auto found = functions_.find(name); found != functions_.end()) {
+WrappedScriptPtr RedisRecorder::wrap_function(std::string_view name, Wrapper wrapper) {
+  const std::uint64_t changes = catalog_.listing_changes();
+  if (std::exchange(listing_changes_, changes) != changes) {
+    guarded_.functions.clear();
+    recorded_.functions.clear();
+  }
+  Scripts& scripts = scripts_of(wrapper);
+  if (const auto found = scripts.functions.find(name); found != scripts.functions.end()) {
     return found->second;
   }
+  const std::shared_ptr<const std::string> listing = catalog_.listing();
   std::vector<std::string_view> libraries;
   std::vector<std::string_view> functions;
-  resp::split_array(libraries_, libraries);
+  resp::split_array(*listing, libraries);
   for (const std::string_view library : libraries) {
     resp::split_array(value_named(library, "functions"), functions);
     const auto function = std::ranges::find_if(functions, [name](std::string_view pairs) {
-      return is_same_name(resp::bulk_of(value_named(pairs, "name")).value_or(""), name);
+      return is_same_name(text_named(pairs, "name"), name);
     });
-    const std::string_view code = resp::bulk_of(value_named(library, "library_code")).value_or("");
-    if (function != functions.end() &&
-        resp::is_word(code.substr(0, code.find_first_of(" \t")), "#!lua")) {
-      auto script = std::make_shared<WrappedScript>();
-      script->name = resp::bulk_of(value_named(*function, "name")).value_or("");
-      script->is_function = true;
-      set_text(*script, shebang_with(value_named(*function, "flags")),
-               code.substr(shebang_in(code).size()));
-      return functions_.emplace(script->name, script).first->second;
+    if (function == functions.end()) {
+      continue;
     }
+    const std::string_view own_name = text_named(*function, "name");
+    if (const auto found = scripts.functions.find(own_name); found != scripts.functions.end()) {
+      return found->second;
+    }
+    auto script = std::make_shared<WrappedScript>();
+    script->name = own_name;
+    script->wrapper = wrapper;
+    script->is_function = true;
+    if (resp::is_word(text_named(library, "engine"), "lua")) {
+      const std::string_view code = text_named(library, "library_code");
+      script->body = shebang_with(value_named(*function, "flags"))
+                         .append(code.substr(shebang_in(code).size()));
+      set_text(*script);
+    }
+    make_room_for(*script);
+    return scripts.functions.emplace(script->name, script).first->second;
   }
   return nullptr;
 }

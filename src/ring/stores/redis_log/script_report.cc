@@ -4,7 +4,6 @@
 #include <array>
 #include <set>
 
-#include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
@@ -14,8 +13,8 @@
 
 namespace kvferry::convergence {
 
-bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
-  constexpr std::int64_t kHeadElements = 4;
+bool ScriptReport::read(std::string_view reply) {
+  constexpr std::int64_t kHeadElements = 3;
   constexpr std::int64_t kCallElements = 4;
   copied_.clear();
   if (!resp::split_array(reply, parts_) || parts_.empty()) {
@@ -23,7 +22,6 @@ bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
   }
   log_ = PackedReader(resp::bulk_of(parts_.front()).value_or(""));
   const Packed whole = log_.next();
-  const std::int64_t line = log_.next().integer_or(0);
   const std::int64_t pending = log_.next().integer_or(0);
   const auto table_count = static_cast<std::size_t>(log_.next().integer_or(-1));
   take_messages();
@@ -36,40 +34,10 @@ bool ScriptReport::read(std::string_view reply, const WrappedScript& script) {
   tables_ = std::span(parts_).subspan(1, table_count);
   has_pending_keys_ = pending != 0;
   client_reply_ = parts_.size() > 1 + table_count ? parts_[1 + table_count] : kNullBulk;
-  if (line != 0) {
-    locate_error(line, script);
-  }
   if (!with_messages_.empty()) {
     client_reply_ = with_messages_.append(client_reply_);
   }
   return true;
-}
-
-void ScriptReport::locate_error(std::int64_t line, const WrappedScript& script) {
-  constexpr std::string_view kScriptSource = "user_script:";
-  const std::string_view source = script.is_function ? "user_function:" : kScriptSource;
-  error_ = client_reply_.substr(0, client_reply_.size() - 2);
-  if (const std::size_t at = error_.find(kScriptSource); at != std::string::npos) {
-    error_.replace(at, kScriptSource.size(), source);
-  }
-  error_.append(" script: ").append(script.name).append(", on @").append(source);
-  client_reply_ = error_.append(Decimal(line).text()).append(".\r\n");
-}
-
-// Returns the error as the client's own script would have caused it. If that script is unfinished,
-// the compiler fails in the wrapper behind it, so the line and the token are corrected.
-std::string_view ScriptReport::read_failure(std::string_view reply, const WrappedScript& script) {
-  constexpr std::string_view kHead = "-ERR Error compiling script (new function): user_script:";
-  const std::string_view rest = reply.starts_with(kHead) ? reply.substr(kHead.size()) : "";
-  const std::int64_t last_line = rest.empty() ? 0 : std::ranges::count(script.body, '\n') + 1;
-  const std::size_t begin = rest.find(':');
-  const std::size_t end = rest.rfind(" near '");
-  if (base::leading_number<std::int64_t>(rest) <= last_line || end == std::string_view::npos ||
-      begin > end) {
-    return reply;
-  }
-  error_.assign(kHead).append(Decimal(last_line).text()).append(rest.substr(begin, end - begin));
-  return error_.append(" near '<eof>'\r\n");
 }
 
 void ScriptReport::take_messages() {

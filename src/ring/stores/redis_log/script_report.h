@@ -3,9 +3,9 @@
 // The reply is an array of the packed log, those replies to writes that are tables, and the result.
 // A server spends much time on nested replies, and little on one string. The log is an array:
 //
-//   the line of an error, or 0
-//   0; or 1 if the script has stored a value in `kvf:pending`; or 2 if that value replaces the
-//   calls the number of the replies that are tables false, or the messages, each of three words
+//   0; or 1 if the script has stored a value in `kvf:pending`; or 2 if that replaces the calls
+//   the number of the replies that are tables
+//   false, or the messages, each of three words
 //   that value, or four elements for each write:
 //     its words, of which small integers are numbers
 //     the old expiry of its only key, or an array with one for each word; false is an unknown time
@@ -30,9 +30,7 @@ namespace kvferry::convergence {
 class ScriptReport {
  public:
   /// Returns false if the wrapper has not produced `reply`, which must outlive the calls below.
-  bool read(std::string_view reply, const WrappedScript& script);
-  /// Returns the client's reply if read() has failed.
-  std::string_view read_failure(std::string_view reply, const WrappedScript& script);
+  bool read(std::string_view reply);
   /// What the server would have answered without the wrapper, after the messages (see LogRequest).
   std::string_view client_reply() const noexcept { return client_reply_; }
   bool has_pending_keys() const noexcept { return has_pending_keys_; }
@@ -40,7 +38,6 @@ class ScriptReport {
   void derive(RedisEffects& effects, std::span<const EffectKey> declared, std::int64_t unix_ms);
 
  private:
-  void locate_error(std::int64_t line, const WrappedScript& script);
   /// These read the next element of the log.
   void take_messages();
   void take_command(std::string& out);
@@ -54,7 +51,6 @@ class ScriptReport {
   std::span<const std::string_view> tables_;  // Those that no call has taken yet.
   std::string_view client_reply_;
   bool has_pending_keys_ = false;
-  std::string error_;
   std::string with_messages_;
   std::vector<Record> copied_;  // The written keys, if the calls were too large to report.
 

@@ -107,4 +107,35 @@ std::vector<std::string> ScriptCatalog::page_after(std::uint64_t& cursor, std::u
   return page;
 }
 
+void ScriptCatalog::on_measured(std::uint64_t cached_bytes, bool evicts) noexcept {
+  cached_bytes_ = cached_bytes;
+  servers_evict_ = evicts;
+}
+
+bool ScriptCatalog::may_cache(std::uint64_t calls) const noexcept {
+  const std::uint64_t bytes = cached_bytes_;
+  if (servers_evict_ && calls > 1) {
+    return true;
+  }
+  return bytes < kCachedScriptBytesMax && (calls >> (bytes / kCachedScriptBytesStep)) != 0;
+}
+
+void ScriptCatalog::end_listing(std::uint64_t number, std::string_view reply) {
+  const std::lock_guard lock(mutex_);
+  if (number < listing_number_) {
+    return;
+  }
+  listing_number_ = number;
+  if (reply != *listing_) {
+    listing_ = std::make_shared<const std::string>(reply);
+    forbids_listing = reply.starts_with('-');
+    ++listing_changes_;
+  }
+}
+
+std::shared_ptr<const std::string> ScriptCatalog::listing() {
+  const std::lock_guard lock(mutex_);
+  return listing_;
+}
+
 }  // namespace kvferry::convergence

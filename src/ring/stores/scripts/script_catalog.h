@@ -4,7 +4,11 @@
 // can be sent those that it lacks. Each library has a time, and a deleted one leaves a tombstone,
 // so nodes that merge their libraries in any order end with the same ones.
 //
-// Threads: any for the scripts and the flags; that of the engine for `libraries` and `servers`.
+// The catalog also decides which scripts the servers cache, because Redis before 7.4 forgets none.
+// Only SCRIPT FLUSH could free their memory, and it would take the scripts of a server's other
+// users too. So a script must have had the more calls, the fuller the cache is.
+//
+// Threads: that of the engine for `libraries` and `servers`; any for the rest.
 #pragma once
 
 #include <atomic>
@@ -29,6 +33,12 @@ inline constexpr std::size_t kScriptPageBytesMax = std::size_t{512} << 10;
 /// A server keeps a loaded script for good, so the node itself loads only this many after each
 /// flush. Logs do not need them, and an application with more generates its scripts.
 inline constexpr std::uint64_t kLoadedScriptsMax = 256;
+/// The calls that a script needs in order to be cached double with each step of a server's cache.
+inline constexpr std::uint64_t kCachedScriptBytesStep = std::uint64_t{512} << 10;
+/// The node adds nothing to a larger cache. Compiled, these scripts take about four times as much.
+inline constexpr std::uint64_t kCachedScriptBytesMax = std::uint64_t{8} << 20;
+/// The same for the scripts of SCRIPT LOAD, which must leave room for the wrapped ones.
+inline constexpr std::uint64_t kLoadedScriptBytesMax = 2 * kCachedScriptBytesStep;
 /// Beyond this number, the oldest tombstones of libraries are dropped.
 inline constexpr std::size_t kDeletedLibrariesMax = 1024;
 
@@ -104,9 +114,29 @@ class ScriptCatalog {
   /// Whether every reachable node has all scripts of this one, so that a digest suffices.
   bool is_spread() const noexcept { return spread_number == last_number_; }
 
+  /// Takes in the size of the texts in the servers' fullest cache, and whether all servers evict
+  /// the scripts of EVAL.
+  void on_measured(std::uint64_t cached_bytes, bool evicts) noexcept;
+  /// Counts a script that goes into a server's cache, until the next measurement includes it.
+  void on_cached(std::size_t bytes) noexcept { cached_bytes_ += bytes; }
+  /// Whether a server should cache a wrapped script that has had this many calls.
+  bool may_cache(std::uint64_t calls) const noexcept;
+  /// Whether the servers have room for SCRIPT LOAD, whose scripts no server evicts.
+  bool may_load() const noexcept { return cached_bytes_ < kLoadedScriptBytesMax; }
+
+  /// Numbers a FUNCTION LIST WITHCODE that is about to be sent.
+  std::uint64_t begin_listing() noexcept { return ++listings_begun_; }
+  /// Keeps its reply, unless that of a later one has arrived. An error sets `forbids_listing`.
+  void end_listing(std::uint64_t number, std::string_view reply);
+  /// Returns the reply that was kept last, from which the functions are wrapped. It is never null.
+  std::shared_ptr<const std::string> listing();
+  std::uint64_t listing_changes() const noexcept { return listing_changes_; }
+
   std::atomic<std::uint64_t> spread_number{0};  // The reachable nodes have the scripts up to it.
-  /// The ring has logs. Until then, libraries are not managed, and scripts run as they are.
+  /// The ring has logs. Until then, the nodes exchange and install no scripts or libraries.
   std::atomic<bool> is_active{false};
+  /// Some members may still run without convergence, and send scripts that only the servers know.
+  std::atomic<bool> is_converting{false};
   std::atomic<bool> has_servers{false};      // The store consists of Redis servers.
   std::atomic<bool> forbids_listing{false};  // They refuse FUNCTION LIST.
   /// False until the engine has accepted the store, so that a foreign one keeps its libraries.
@@ -124,6 +154,12 @@ class ScriptCatalog {
   std::atomic<std::uint64_t> last_number_{0};
   std::atomic<std::uint64_t> flushed_number_{0};
   std::atomic<bool> has_overflowed_{false};
+  std::atomic<std::uint64_t> cached_bytes_{0};
+  std::atomic<bool> servers_evict_{false};
+  std::atomic<std::uint64_t> listings_begun_{0};
+  std::atomic<std::uint64_t> listing_changes_{0};
+  std::uint64_t listing_number_ = 0;  // Of `listing_`.
+  std::shared_ptr<const std::string> listing_ = std::make_shared<const std::string>();
 };
 
 }  // namespace kvferry::convergence

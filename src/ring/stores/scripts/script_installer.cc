@@ -62,31 +62,65 @@ void ScriptInstaller::on_opened() {
   recorder_.forget_scripts();
   script_cursor_ = 0;
   tried_hash_.reset();
+  list_libraries();
   review(false);
 }
 
+void ScriptInstaller::on_measured() {
+  std::uint64_t cached_bytes = 0;
+  bool evicts = true;
+  for (const ScriptInstaller* const server : catalog_.servers) {
+    cached_bytes = std::max(cached_bytes, server->link_.scripts.cached_bytes);
+    evicts = evicts && server->link_.scripts.evicts;
+  }
+  catalog_.on_measured(cached_bytes, evicts);
+  const bool is_full = !link_.scripts.evicts && link_.scripts.cached_bytes >= kCachedScriptBytesMax;
+  if (!std::exchange(has_full_cache_, is_full) && is_full) {
+    link_.context.log.write(
+        base::LogLevel::Warning, kStoreLogModule,
+        "the store's script cache is full, so it compiles further scripts in each call; send "
+        "SCRIPT FLUSH to the store, or use Redis 7.4 or later",
+        {{"server", link_.session.endpoint().address.to_string()}});
+  }
+}
+
 void ScriptInstaller::review(bool is_thorough) {
-  if (!catalog_.is_active || !catalog_.may_use_servers || !link_.session.is_open()) {
+  if (!link_.session.is_open()) {
+    return;
+  }
+  const std::uint64_t hash = catalog_.libraries.hash();
+  const bool looks_again =
+      is_thorough && (hash != 0 || link_.scripts.has_libraries || *catalog_.listing() != "*0\r\n");
+  if (!catalog_.is_active || !catalog_.may_use_servers) {
+    if (looks_again) {
+      list_libraries();
+    }
     return;
   }
   install_scripts();
-  const std::uint64_t hash = catalog_.libraries.hash();
-  const bool has_libraries = hash != 0 || recorder_.libraries() != "*0\r\n";
-  if ((tried_hash_ != hash || (is_thorough && has_libraries)) &&
-      !std::exchange(is_reviewing_, true)) {
+  if ((tried_hash_ != hash || looks_again) && !std::exchange(is_reviewing_, true)) {
     install_libraries([this](bool /*is_done*/) { is_reviewing_ = false; });
   }
 }
 
+void ScriptInstaller::list_libraries() {
+  link_.session.send(kListLibraries);
+  link_.session.expect(1, {}, [this, number = catalog_.begin_listing()](Replies replies) {
+    recorder_.on_listed(number, replies.is_lost ? "" : replies.next());
+  });
+}
+
 // The log does not depend on these scripts, so errors do not matter.
 void ScriptInstaller::install_scripts() {
-  if (script_cursor_ == catalog_.last_number() || std::exchange(is_loading_scripts_, true)) {
+  if (script_cursor_ == catalog_.last_number() || !catalog_.may_load() ||
+      std::exchange(is_loading_scripts_, true)) {
     return;
   }
   CommandList commands;
   for (const std::string& body :
        catalog_.page_after(script_cursor_, catalog_.last_loaded_number())) {
     append_command(commands.add(), {"SCRIPT", "LOAD", body});
+    catalog_.on_cached(body.size());
   }
   link_.session.send(commands.bytes);
   link_.session.expect(commands.count, {},
@@ -102,18 +136,18 @@ void ScriptInstaller::install_libraries(Done done) {
   std::string commands;
   append_command(commands, {"GET", kLibrariesKey});
   link_.session.send(commands.append(kListLibraries));
-  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
+  const std::uint64_t number = catalog_.begin_listing();
+  link_.session.expect(2, {}, [this, number, finish = std::move(done)](Replies replies) mutable {
     if (replies.is_lost || !link_.session.is_open() || is_redis_error(replies.all[0])) {
       finish(false);
     } else {
+      recorder_.on_listed(number, replies.all[1]);
       on_listed(resp::bulk_of(replies.all[0]).value_or(""), replies.all[1], std::move(finish));
     }
   });
 }
 
 void ScriptInstaller::on_listed(std::string_view stored, std::string_view listing, Done done) {
-  recorder_.set_libraries(listing);
-  catalog_.forbids_listing = is_redis_error(listing) && outage_advice(listing).empty();
   LibrarySet& wanted = catalog_.libraries;
   const bool is_readable = stored.empty() || wanted.merge_stored(stored);
   if (!is_readable) {
@@ -149,8 +183,9 @@ void ScriptInstaller::on_listed(std::string_view stored, std::string_view listin
     return;
   }
   link_.session.send(commands.add().append(kListLibraries));
+  const std::uint64_t number = catalog_.begin_listing();
   link_.session.expect(
-      commands.count, {}, [this, finish = std::move(done)](Replies replies) mutable {
+      commands.count, {}, [this, number, finish = std::move(done)](Replies replies) mutable {
         // An installation that overlaps this one may have deleted a library already.
         const auto error = std::ranges::find_if(replies.all, [](std::string_view reply) {
           return is_redis_error(reply) && !reply.starts_with("-ERR Library not found");
@@ -158,7 +193,7 @@ void ScriptInstaller::on_listed(std::string_view stored, std::string_view listin
         if (error != replies.all.end()) {
           warn("the server answered " + quote_reply(*error) + "; remove the cause, or the library");
         }
-        recorder_.set_libraries(replies.is_lost ? "" : replies.all.back());
+        recorder_.on_listed(number, replies.is_lost ? "" : replies.all.back());
         finish(!replies.is_lost && error == replies.all.end());
       });
 }

@@ -32,6 +32,8 @@ class ScriptInstaller {
 
   /// The server may have lost everything since the last connection.
   void on_opened();
+  /// Passes RedisLink::scripts on to the catalog.
+  void on_measured();
   /// Sends what the server is known to lack. With `is_thorough`, it also looks for changes that
   /// have bypassed the node.
   void review(bool is_thorough);
@@ -42,6 +44,8 @@ class ScriptInstaller {
   void run(std::string_view command, base::Callback<void(std::string_view)> done);
 
  private:
+  /// Reads the libraries for the catalog's listing, and changes none.
+  void list_libraries();
   void install_scripts();
   void on_listed(std::string_view stored, std::string_view listing, Done done);
   void warn(std::string_view problem);
@@ -52,6 +56,7 @@ class ScriptInstaller {
   std::uint64_t script_cursor_ = 0;
   bool is_loading_scripts_ = false;
   bool is_reviewing_ = false;
+  bool has_full_cache_ = false;
   std::optional<std::uint64_t> tried_hash_;  // Of the libraries at the last installation.
   std::string last_problem_;
 };

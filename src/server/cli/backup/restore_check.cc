@@ -10,7 +10,6 @@
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
 #include "ring/service/keyspace_requests.h"
-#include "ring/service/redis_operation.h"
 #include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
@@ -78,14 +77,12 @@ std::string RestoreCheck::check_members(bool may_replace) const {
 }
 
 std::string RestoreCheck::check_library(std::string_view code) const {
-  const std::string subject = fmt::format("the function library '{:.60}'",
-                                          base::terminal_safe(code.substr(0, code.find('\n'))));
-  if (!string_store_.empty()) {
-    return fmt::format("{} cannot run in {}; use a ring of Redis or Valkey servers", subject,
-                       string_store_);
+  if (string_store_.empty()) {
+    return {};
   }
-  const std::string_view refusal = convergence::script_refusal_of(code);
-  return refusal.empty() ? "" : fmt::format("{} is refused: {}", subject, refusal);
+  return fmt::format(
+      "the function library '{:.60}' cannot run in {}; use a ring of Redis or Valkey servers",
+      base::terminal_safe(code.substr(0, code.find('\n'))), string_store_);
 }
 
 std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {

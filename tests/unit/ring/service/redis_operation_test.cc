@@ -70,23 +70,11 @@ TEST(RedisOperation, TakesOnlyAWellFormedFlush) {
   EXPECT_FALSE(is_flush(RingRequest(read_words("FUNCTION FLUSH")).request()));
 }
 
-TEST(RedisOperation, RefusesAScriptThatNamesAnotherDatabase) {
-  const auto is_refused = [](std::vector<std::string> words) {
-    return !script_refusal_of(RingRequest(std::move(words)).request()).empty();
-  };
-  for (const char* const script :
-       {"redis.call('SELECT', 15)", "redis.call('get', 'k') server.pcall ( \"select\",ARGV[1])",
-        "pcall(redis.call, 'swapdb', 0, 15)", "redis.call('select', 0 + 15)",
-        "redis.call'flushall'"}) {
-    EXPECT_TRUE(is_refused({"EVAL", script, "0"})) << script;
-    EXPECT_TRUE(is_refused({"SCRIPT", "LOAD", script})) << script;
-    EXPECT_TRUE(is_refused({"FUNCTION", "LOAD", "REPLACE", script})) << script;
-  }
-  for (const char* const script :
-       {"return select('#', ...)", "redis.call('set', 'k', 'select')", "redis.call('select', 0)",
-        "redis.call('SELECT', '0')", "call('"}) {
-    EXPECT_FALSE(is_refused({"EVAL", script, "0"})) << script;
-  }
+TEST(RedisOperation, RefusesWordsThatAServerWouldCutAtAZeroByte) {
+  using std::string_literals::operator""s;
+  EXPECT_NE(refusal_of(RingRequest({"COPY", "a", "b", "db\0x"s, "15"}).request()), "");
+  EXPECT_NE(refusal_of(RingRequest({"select\0x"s, "15"}).request()), "");
+  EXPECT_EQ(refusal_of(RingRequest({"COPY", "a", "db\0x"s}).request()), "");
 }
 
 TEST(RedisOperation, SendsAKnownScriptInPlaceOfItsDigest) {

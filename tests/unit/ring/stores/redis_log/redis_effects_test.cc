@@ -259,6 +259,9 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
         "redis.call('SET', 'k', {})",
         "return (",
         "return +",
+        "end redis.call('INCR', 'k') if true then",
+        "end --[[",
+        "\nredis.set_repl(9)\n",
         "#!lua\nredis.call('INCR', 'k')\nerror('late')\n",
         "#!lua flags=no-writes\nredis.call('INCR', 'k')",
         "#!lua flags=odd\nreturn 1",
@@ -390,6 +393,20 @@ TEST_P(RedisEffectsOf, APopThatFindsNothingAreNoneOnceItsConsumerExists) {
   EXPECT_EQ(follower.ask("XINFO GROUPS y"), leader.ask("XINFO GROUPS y"));
   leader.lead(misses);
   EXPECT_TRUE(leader.effects.empty());
+}
+
+TEST_P(RedisEffectsOf, ATrimThatAFollowerCannotRepeatAreMissed) {
+  LogNode leader;
+  LogNode follower;
+  if (leader.ask("XTRIM x MAXLEN 1 ACKED").starts_with('-')) {
+    GTEST_SKIP() << "this redis-server has no ACKED";
+  }
+  // The limit stops the follower, whose only node has more entries.
+  leader.ask("CONFIG SET stream-node-max-entries 1");
+  leader.lead({"XADD x 1 f v", "XADD x 2 f v", "XADD x 3 f v", "XGROUP CREATE x g $"});
+  expect_to_follow(leader, follower);
+  EXPECT_EQ(leader.lead_one("XTRIM x MAXLEN ~ 0 LIMIT 2 ACKED"), ":2\r\n");
+  EXPECT_THAT(follower.follow(leader).missed, ElementsAre(1));
 }
 
 TEST_P(RedisEffectsOf, ADeliveryKeepItsTimeAndCount) {

@@ -49,6 +49,8 @@ TEST_P(RedisLog, AnOpeningSettlesPendingKeysOfFormat1) {
 
 TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
   LogNode node;
+  const Line script{"EVAL", "redis.call('INCR', 'u')", "1", "k"};
+  node.lead({"SELECT 1", script});  // Only the first call of a script takes two round trips.
   // This callback runs before the store takes in the script's reply, and ends the connection.
   node.store->list(0, [&node](const Listing& /*listing*/) {
     const auto deadline = std::chrono::steady_clock::now() + test::kStepTimeMax;
@@ -56,13 +58,12 @@ TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
     }
     node.ask("CLIENT KILL TYPE normal");
   });
-  const Line script{"EVAL", "redis.call('INCR', 'u')", "1", "k"};
   node.lead({script, "SELECT 2", script});
   EXPECT_EQ(node.executed.outcome, StoreOutcome::Failed);
-  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("2"));
   EXPECT_TRUE(node.opening.is_intact);
-  EXPECT_EQ(node.step_of("u"), 1U);
-  EXPECT_EQ(node.step_of(key_name(2, "u")), 1U);
+  EXPECT_EQ(node.step_of("u"), 2U);
+  EXPECT_EQ(node.step_of(key_name(2, "u")), 2U);
 }
 
 TEST_P(RedisLog, TheHardStateIsProvisionalUntilTheRecordsAreCorrected) {

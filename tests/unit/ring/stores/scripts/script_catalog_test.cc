@@ -56,5 +56,30 @@ TEST(ScriptCatalog, PagesThroughItsScriptsAndEvictsNoneForAPeer) {
   EXPECT_EQ(cursor, catalog.last_number());
 }
 
+TEST(ScriptCatalog, AsksForMoreCallsTheFullerTheServersCacheIs) {
+  ScriptCatalog catalog;
+  EXPECT_TRUE(catalog.may_cache(1));
+  catalog.on_cached(2 * kCachedScriptBytesStep);
+  EXPECT_FALSE(catalog.may_cache(3));
+  EXPECT_TRUE(catalog.may_cache(4));
+  EXPECT_FALSE(catalog.may_load());
+  catalog.on_measured(kCachedScriptBytesMax - 1, false);
+  EXPECT_TRUE(catalog.may_cache(1'000'000));
+  catalog.on_measured(kCachedScriptBytesMax, false);
+  EXPECT_FALSE(catalog.may_cache(1'000'000));
+  catalog.on_measured(kCachedScriptBytesMax, true);
+  EXPECT_FALSE(catalog.may_cache(1));
+  EXPECT_TRUE(catalog.may_cache(2));
+}
+
+TEST(ScriptCatalog, KeepsTheListingThatWasAskedForLast) {
+  ScriptCatalog catalog;
+  const std::uint64_t earlier = catalog.begin_listing();
+  catalog.end_listing(catalog.begin_listing(), "*0\r\n");
+  catalog.end_listing(earlier, "-NOPERM\r\n");
+  EXPECT_EQ(*catalog.listing(), "*0\r\n");
+  EXPECT_FALSE(catalog.forbids_listing);
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::script_catalog_test
