@@ -22,6 +22,11 @@
 #include "ring/gossip/membership_states.h"
 #include "ring/gossip/node_config.h"
 
+namespace kvferry::convergence {
+class ScriptCatalog;
+class ScriptGuard;
+}  // namespace kvferry::convergence
+
 namespace kvferry::ring {
 
 /// The limit on the backlog. Further writes are refused.
@@ -31,16 +36,24 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 struct OwnStore {
   call::Target& target;
   StoreProtocol protocol;
-  call::Target& embedded;  // The process's embedded store, which may be `target` too.
+  call::Target& embedded;      // The process's embedded store, which may be `target` too.
+  bool holds_strings = false;  // `target` is an embedded or a durable store.
 };
 
 class OwnStoreTarget final : public call::Target, public call::ReplySink {
  public:
   /// The store must outlive this object, or be replaced by set_store().
   explicit OwnStoreTarget(const OwnStore& store);
+  ~OwnStoreTarget();
+
+  /// Passes all scripts through a ScriptGuard. The arguments must outlive the requests.
+  void guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog);
 
   /// Applies to future requests. The new store must use the same protocol as the old one.
-  void set_store(const OwnStore& store) noexcept { store_ = &store.target; }
+  void set_store(const OwnStore& store) noexcept {
+    store_ = &store.target;
+    holds_strings_ = store.holds_strings;
+  }
   call::Target& target() const noexcept { return *store_; }
   void set_state(NodeState state);
   /// Whether the node's state refuses writes (if `is_write`) or reads.
@@ -70,7 +83,9 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   void forward(call::Call& call, const Request& request);
 
   call::Target* store_;
+  std::unique_ptr<convergence::ScriptGuard> script_guard_;  // Null with `convergence: off`.
   const bool is_redis_;
+  bool holds_strings_;
   NodeState state_ = NodeState::Normal;
   std::deque<Waiting> backlog_;
   std::size_t backlog_bytes_ = 0;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <memory>
+#include <optional>
 #include <utility>
 
 #include "core/protocol/redis_commands/command_ids.h"
@@ -18,6 +20,7 @@
 #include "ring/service/keyspace_requests.h"
 #include "ring/service/memcache_operation.h"
 #include "ring/service/redis_operation.h"
+#include "ring/service/store_scripts.h"
 #include "ring/stores/ring_time.h"
 
 namespace kvferry::convergence {
@@ -168,8 +171,9 @@ bool EnginePath::takes_plain(const call::Call& call, const redis::Request& reque
     return doubts_bucket(way);
   }
   const bool is_engine_scan = way.terms.is_cursor && routing_.databases.count != 0;
-  // A plain request to another node cannot name a database.
-  return is_engine_scan || request.database != 0 || follows_into_batch(call, way, replicas);
+  // A plain request to another node can name neither a database nor a script's caller.
+  return is_engine_scan || request.database != 0 || is_store_script(request, hub_.scripts()) ||
+         follows_into_batch(call, way, replicas);
 }
 
 bool EnginePath::takes_plain(const call::Call& call, const memcache::Request& request,
@@ -207,6 +211,7 @@ void EnginePath::send(call::Call& call, const redis::Request& request, const rin
       may_diverge ? ring::divergence_refusal(request)
                   : refusal_of(request, is_logged && terms.level != ring::Consistency::DcOne);
   refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
+  refusal = refusal.empty() ? release_refusal_of(request, hub_.scripts(), routing_) : refusal;
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
     return;
@@ -261,7 +266,7 @@ call::Flow EnginePath::on_reply(call::Call& call, const call::ReplyPart& part) {
 
 void EnginePath::send_whole(call::Call& call, const redis::Request& request, const ring::Way& way) {
   const Operation::Kind kind = kind_of(request, way.terms);
-  compose(request, kind);
+  compose(call.origin, request, kind);
   const bool is_script = request.command.key_rule == redis::KeyRule::Script;
   add_to_batch(is_script ? messages_.intercept(call) : call, kind, way);
 }
@@ -273,12 +278,13 @@ const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::
   }
   find_distinct_keys(request, places_, request_.keys);
   const Operation::Kind kind = kind_of(request, {.is_write = redis::changes_data(request)});
-  compose(request, kind);
+  compose(origin, request, kind);
   request_.kind = logged_kind(kind);
   return request_;
 }
 
-void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
+void EnginePath::compose(const call::Origin& origin, const redis::Request& request,
+                         Operation::Kind kind) {
   request_.wants_resp3 = request.version != resp::Version::Two && routing_.has_member_list &&
                          has_own_reply_types(request.command);
   if (request.database != 0) {
@@ -292,10 +298,14 @@ void EnginePath::compose(const redis::Request& request, Operation::Kind kind) {
       rest.remove_prefix(key.size());
     }
   }
-  request_.command =
-      kind == Operation::Kind::Overwrite
-          ? overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_)
-          : self_contained_command(request, hub_.scripts(), command_);
+  if (kind == Operation::Kind::Overwrite) {
+    request_.command =
+        overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_);
+  } else if (is_store_script(request, hub_.scripts())) {
+    request_.command = store_script_command(origin, request, hub_.scripts(), command_);
+  } else {
+    request_.command = self_contained_command(request, hub_.scripts(), command_);
+  }
 }
 
 void EnginePath::add_to_batch(call::Call& call, Operation::Kind kind, const ring::Way& way,
@@ -332,24 +342,54 @@ void EnginePath::send(call::Call& call, const memcache::Request& request, const 
 }
 
 bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
-  std::string_view refusal = script_refusal_of(request);
-  refusal = refusal.empty() ? module_refusal_of(request) : refusal;
+  const std::string_view refusal = module_refusal_of(request);
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
   }
   return !refusal.empty() || take_catalog_command(call, request);
 }
 
+bool EnginePath::take_unversioned_script(call::Call& call, const redis::Request& request,
+                                         base::Callback<void(const redis::Request&)> send) {
+  ScriptCatalog& scripts = hub_.scripts();
+  if (!scripts.has_servers) {
+    return false;
+  }
+  note_scripts(request, scripts);
+  if (request.command.id != redis::Id::Evalsha || request.args.size() < 2 || !is_versioned()) {
+    return false;
+  }
+  const std::optional<redis::ScriptDigest> digest = redis::ScriptDigest::parse(request.args[1]);
+  const std::shared_ptr<const std::string> body = digest ? scripts.find(*digest) : nullptr;
+  if (body == nullptr) {
+    ring::reject_redis(call, "NOSCRIPT No matching script. Please use EVAL.");
+    return true;
+  }
+  std::vector<std::string_view> words(request.args.begin(), request.args.end());
+  words[0] = "EVAL";
+  words[1] = *body;
+  std::string bytes;
+  resp::append_request(words, bytes);
+  send({.command = redis::command(redis::Id::Eval),
+        .args = words,
+        .arg_count = request.arg_count,
+        .bytes = bytes,
+        .version = request.version,
+        .database = request.database,
+        .client_id = request.client_id});
+  return true;
+}
+
 bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
   ScriptCatalog& scripts = hub_.scripts();
-  if (!scripts.is_active || !scripts.has_servers) {
+  if (!scripts.has_servers) {
     return false;
   }
   if (request.command.id == redis::Id::ScriptExists) {
     call::answer(call, script_exists_reply(request, scripts), call::redis_reply_code('*', '1'));
     return true;
   }
-  if (!changes_libraries(request) || scripts.forbids_listing) {
+  if (!scripts.is_active || !changes_libraries(request) || scripts.forbids_listing) {
     return false;
   }
   port_.run_keyless(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});

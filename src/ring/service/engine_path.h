@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/base/callback.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "ring/service/engine_port.h"
 #include "ring/service/request_batcher.h"
@@ -52,6 +53,10 @@ class EnginePath final : private call::ReplySink {
 
   /// Takes a request that is refused wherever it would run, and answers it with the error.
   bool take_refused(call::Call& call, const redis::Request& request);
+  /// Takes an EVALSHA with unversioned keys, and passes it to `send` as EVAL. A replica that lacks
+  /// the script would otherwise miss the write for good.
+  bool take_unversioned_script(call::Call& call, const redis::Request& request,
+                               base::Callback<void(const redis::Request&)> send);
   /// Takes a request that concerns all keys of a database, or whose database the ring lacks.
   bool take_keyspace(call::Call& call, const redis::Request& request, ring::Consistency level);
   /// `request` has no key. It is taken if it empties the stores.
@@ -83,7 +88,7 @@ class EnginePath final : private call::ReplySink {
   bool doubts_nearest(const ring::Quorum::Terms& terms,
                       std::span<const ring::Replica> replicas) const;
   /// Completes request_, which has the plain keys of `request`.
-  void compose(const redis::Request& request, Operation::Kind kind);
+  void compose(const call::Origin& origin, const redis::Request& request, Operation::Kind kind);
   /// Sends a request whose plain keys are in request_.
   void send_whole(call::Call& call, const redis::Request& request, const ring::Way& way);
   /// Adds the keys and the command in request_ to a batch.

@@ -69,6 +69,7 @@ EngineRunner::EngineRunner(Hub& hub, net::Loop& loop, call::CallPool& calls, rin
                .hints = hub.hints()},
               settings_of(setup, loop.blocks().budget().limit_bytes()), plan.ring) {
   hub_.scripts().may_use_servers = false;
+  hub_.scripts().holds_strings = setup.store.pool == nullptr;
   follow(plan);
   hub_.set_runner(this, loop.mailbox());
 }
@@ -107,6 +108,8 @@ void EngineRunner::follow(const EnginePlan& plan) {
 void EngineRunner::on_routing(const Routing& routing) {
   store_->set_clock_correction(routing.clock_correction_ms);
   ScriptCatalog& catalog = hub_.scripts();
+  catalog.has_earlier_member = routing.releases == Routing::Releases::SomeEarlier;
+  catalog.is_converting = routing.phase == Phase::Waiting || routing.phase == Phase::Switched;
   catalog.is_active = !routing.log_datacenter.empty();
   if (catalog.histories_given_up != routing.histories_given_up) {
     catalog.histories_given_up = routing.histories_given_up;

@@ -29,6 +29,9 @@ std::uint64_t state_owner_of(NodeId node, const ring::RingOptions& options);
 
 /// What the workers need to know to route requests.
 struct Routing {
+  /// What this node knows of the other members' releases. Current ones speak protocol 4.
+  enum class Releases : std::uint8_t { Unknown, SomeEarlier, Current };
+
   Phase phase = Phase::Starting;
   /// In phase Starting, whether requests go to the engine, which fails them, instead of waiting.
   bool refuses_requests = false;
@@ -44,6 +47,7 @@ struct Routing {
   bool has_member_list = false;  // All members therefore speak protocol 3.
   /// A majority of the members has other ring settings, so this node's bucket types may be wrong.
   bool is_outvoted = false;
+  Releases releases = Releases::Unknown;
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;

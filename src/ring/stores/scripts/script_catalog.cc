@@ -63,12 +63,12 @@ bool LibrarySet::merge_stored(std::string_view value) {
 }
 
 bool ScriptCatalog::add(std::string_view body, bool is_from_peer) {
-  const pool::ScriptDigest digest = pool::ScriptDigest::of(body);
+  const redis::ScriptDigest digest = redis::ScriptDigest::of(body);
   const std::lock_guard lock(mutex_);
   if (cache_.find(digest) != nullptr) {
     return false;
   }
-  if (cache_.bytes() + body.size() + kScriptOverheadBytes > pool::ScriptCache::kBytesMaxDefault) {
+  if (cache_.bytes() + body.size() + kScriptOverheadBytes > redis::ScriptCache::kBytesMaxDefault) {
     has_overflowed_ = true;
     if (is_from_peer) {
       return false;
@@ -105,6 +105,37 @@ std::vector<std::string> ScriptCatalog::page_after(std::uint64_t& cursor, std::u
   }
   cursor = next == by_number_.end() || next->first > last ? last_number_.load() : next->first - 1;
   return page;
+}
+
+void ScriptCatalog::on_measured(std::uint64_t cached_bytes, bool evicts) noexcept {
+  cached_bytes_ = cached_bytes;
+  servers_evict_ = evicts;
+}
+
+bool ScriptCatalog::may_cache(std::uint64_t calls) const noexcept {
+  const std::uint64_t bytes = cached_bytes_;
+  if (servers_evict_ && calls > 1) {
+    return true;
+  }
+  return bytes < kCachedScriptBytesMax && (calls >> (bytes / kCachedScriptBytesStep)) != 0;
+}
+
+void ScriptCatalog::end_listing(std::uint64_t number, std::string_view reply) {
+  const std::lock_guard lock(mutex_);
+  if (number < listing_number_) {
+    return;
+  }
+  listing_number_ = number;
+  if (reply != *listing_) {
+    listing_ = std::make_shared<const std::string>(reply);
+    forbids_listing = reply.starts_with('-');
+    ++listing_changes_;
+  }
+}
+
+std::shared_ptr<const std::string> ScriptCatalog::listing() {
+  const std::lock_guard lock(mutex_);
+  return listing_;
 }
 
 }  // namespace kvferry::convergence

@@ -2,8 +2,8 @@
 #include <chrono>
 #include <thread>
 
+#include "core/protocol/redis_commands/script_cache.h"
 #include "core/protocol/resp/reply_cursor.h"
-#include "proxy/pool/redis/script_cache.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
 
 namespace kvferry::convergence::redis_effects_test {
@@ -259,6 +259,9 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
         "redis.call('SET', 'k', {})",
         "return (",
         "return +",
+        "end redis.call('INCR', 'k') if true then",
+        "end --[[",
+        "\nredis.set_repl(9)\n",
         "#!lua\nredis.call('INCR', 'k')\nerror('late')\n",
         "#!lua flags=no-writes\nredis.call('INCR', 'k')",
         "#!lua flags=odd\nreturn 1",
@@ -276,7 +279,7 @@ TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
 TEST_P(RedisEffectsOf, AScriptSurviveAFlushOfTheScriptCache) {
   LogNode node;
   const Line count{"EVAL", "return redis.call('INCR', KEYS[1])", "1", "k"};
-  const Line by_digest{"EVALSHA", pool::ScriptDigest::of(count[1]).text(), "1", "k"};
+  const Line by_digest{"EVALSHA", redis::ScriptDigest::of(count[1]).text(), "1", "k"};
   node.lead_one(count);
   EXPECT_THAT(node.lead({count, by_digest}), ElementsAre(":2\r\n", ":3\r\n"));
   EXPECT_EQ(node.effects.at(1).command, node.set("k", "3"));
@@ -390,6 +393,20 @@ TEST_P(RedisEffectsOf, APopThatFindsNothingAreNoneOnceItsConsumerExists) {
   EXPECT_EQ(follower.ask("XINFO GROUPS y"), leader.ask("XINFO GROUPS y"));
   leader.lead(misses);
   EXPECT_TRUE(leader.effects.empty());
+}
+
+TEST_P(RedisEffectsOf, ATrimThatAFollowerCannotRepeatAreMissed) {
+  LogNode leader;
+  LogNode follower;
+  if (leader.ask("XTRIM x MAXLEN 1 ACKED").starts_with('-')) {
+    GTEST_SKIP() << "this redis-server has no ACKED";
+  }
+  // The limit stops the follower, whose only node has more entries.
+  leader.ask("CONFIG SET stream-node-max-entries 1");
+  leader.lead({"XADD x 1 f v", "XADD x 2 f v", "XADD x 3 f v", "XGROUP CREATE x g $"});
+  expect_to_follow(leader, follower);
+  EXPECT_EQ(leader.lead_one("XTRIM x MAXLEN ~ 0 LIMIT 2 ACKED"), ":2\r\n");
+  EXPECT_THAT(follower.follow(leader).missed, ElementsAre(1));
 }
 
 TEST_P(RedisEffectsOf, ADeliveryKeepItsTimeAndCount) {

@@ -43,7 +43,7 @@ TEST(LibrarySet, DropsOnlyTheOldestTombstones) {
 
 TEST(ScriptCatalog, PagesThroughItsScriptsAndEvictsNoneForAPeer) {
   ScriptCatalog catalog;
-  const std::string large(pool::ScriptCache::kBytesMaxDefault / 2, ' ');
+  const std::string large(redis::ScriptCache::kBytesMaxDefault / 2, ' ');
   EXPECT_TRUE(catalog.add(large));
   EXPECT_TRUE(catalog.add("a", true));
   EXPECT_FALSE(catalog.add("a"));
@@ -54,6 +54,31 @@ TEST(ScriptCatalog, PagesThroughItsScriptsAndEvictsNoneForAPeer) {
   EXPECT_EQ(catalog.page_after(cursor).size(), 1U);
   EXPECT_THAT(catalog.page_after(cursor), testing::ElementsAre("a"));
   EXPECT_EQ(cursor, catalog.last_number());
+}
+
+TEST(ScriptCatalog, AsksForMoreCallsTheFullerTheServersCacheIs) {
+  ScriptCatalog catalog;
+  EXPECT_TRUE(catalog.may_cache(1));
+  catalog.on_cached(2 * kCachedScriptBytesStep);
+  EXPECT_FALSE(catalog.may_cache(3));
+  EXPECT_TRUE(catalog.may_cache(4));
+  EXPECT_FALSE(catalog.may_load());
+  catalog.on_measured(kCachedScriptBytesMax - 1, false);
+  EXPECT_TRUE(catalog.may_cache(1'000'000));
+  catalog.on_measured(kCachedScriptBytesMax, false);
+  EXPECT_FALSE(catalog.may_cache(1'000'000));
+  catalog.on_measured(kCachedScriptBytesMax, true);
+  EXPECT_FALSE(catalog.may_cache(1));
+  EXPECT_TRUE(catalog.may_cache(2));
+}
+
+TEST(ScriptCatalog, KeepsTheListingThatWasAskedForLast) {
+  ScriptCatalog catalog;
+  const std::uint64_t earlier = catalog.begin_listing();
+  catalog.end_listing(catalog.begin_listing(), "*0\r\n");
+  catalog.end_listing(earlier, "-NOPERM\r\n");
+  EXPECT_EQ(*catalog.listing(), "*0\r\n");
+  EXPECT_FALSE(catalog.forbids_listing);
 }
 
 }  // namespace
