@@ -181,6 +181,26 @@ TEST_P(Refilling, AForcedOneCollectsTheKeysFromDamagedSourcesAndKeepsTheOldFiles
   }
 }
 
+TEST_P(Refilling, NeverBeginsOnOneOfTwoReplicasWhileTheOtherCopies) {
+  DoubtStage stage(GetParam(), real_layout(2));
+  stage.drops = [](const Sent& sent) { return sent.is<log::PositionReply>(); };
+  stage.cluster.restart_store(stage.node(1), stage.node(1).server.image);
+  stage.run_for(Seconds(3));
+  damage_value(stage, 0, 'c');
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.refills(0), 0U);
+  EXPECT_TRUE(stage.reports(0, "it keeps its data"));
+}
+
+TEST_P(Refilling, NeverBeginsWhileTheOnlyOtherReplicaDoubtsItsClock) {
+  DoubtStage stage(GetParam(), real_layout(2));
+  stage.flicker({1});
+  damage_value(stage, 0, 'c');
+  stage.run_for(Seconds(10));
+  EXPECT_EQ(stage.refills(0) + stage.refills(1), 0U);
+  EXPECT_TRUE(stage.reports(0, "`kvferry ring force`"));
+}
+
 TEST_P(Refilling, EndsOnlyWhenTheReplicaIsUpToDate) {
   DoubtStage stage(GetParam());
   stage.drops = [](const Sent& sent) { return sent.is<log::PositionReply>(); };

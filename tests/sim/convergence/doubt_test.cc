@@ -351,6 +351,19 @@ TEST_P(Doubting, ADamagedStoreKeepsItsOldDataUntilTheRefillIsComplete) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Doubting, DamageThatNoRequestMeetsIsFoundAfterARestart) {
+  DoubtStage stage(GetParam());
+  const Clients::Request* const flush = stage.simulation.clients().flush(stage.node(0));
+  stage.await("the flush", [&] { return flush->outcome.has_value(); });
+  stage.run_for(Seconds(5));
+  stage.cluster.kill(stage.node(1));
+  damage_blocks(stage.run, stage.node(1), {});
+  stage.run_for(Millis(100));
+  stage.cluster.start(stage.node(1));
+  stage.await("the refill", [&] { return stage.refills(1) == 1; });
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Doubting, AStoreThatComesBackAtALowerPositionIsNoWitness) {
   DoubtStage stage(GetParam());
   const StoreImage earlier = stage.node(1).server.image;

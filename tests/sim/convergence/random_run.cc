@@ -180,6 +180,10 @@ class RandomRun {
     choose_mixture();
     // A second store that may have lost writes would make a majority, which needs the operator.
     std::ranges::replace(faults_, Fault::StoreRestartIntact, Fault::StoreOutage);
+    // So would a second replica in doubt, and one of two replicas that is damaged while the other
+    // copies.
+    std::ranges::replace(faults_, Fault::ClockJump, Fault::Scrub);
+    racks_min_ = 3;
     const bool is_clock = run_.chance(0.5);
     if (is_clock) {
       // A node that stops soon after a step may never know of it, and a planned stop comes late.
@@ -476,7 +480,16 @@ class RandomRun {
     run_.world().run_for(kTimeToLiveMax);
   }
 
-  Fault any_fault() { return faults_[run_.below(faults_.size())]; }
+  Fault any_fault() {
+    const Fault fault = faults_[run_.below(faults_.size())];
+    const auto is_in_small_datacenter = [this](const Machine* machine) {
+      return cluster_.rack_count(machine->address.datacenter) <= racks_min_;
+    };
+    const bool removes_node = fault == Fault::Leave || fault == Fault::Remove;
+    return removes_node && std::ranges::any_of(cluster_.members(), is_in_small_datacenter)
+               ? Fault::Scrub
+               : fault;
+  }
 
   void inject_fault() {
     const auto left = std::chrono::floor<base::Micros>(end_ - run_.now());
@@ -493,6 +506,7 @@ class RandomRun {
   Traps traps_;
   Workload workload_;
   std::vector<Fault> faults_;
+  std::size_t racks_min_ = 0;  // No node leaves while a datacenter has only so many racks.
   double trap_chance_ = 0;
   bool is_upgraded_ = false;
   base::SteadyTime end_;

@@ -3,16 +3,28 @@
 #include <string>
 
 namespace kvferry::convergence::sim {
+namespace {
+
+/// A real store verifies its checksums at each start, and then regularly.
+void verify_until_repaired(Run& run, Machine& machine, base::Micros delay) {
+  run.world().after(delay, [&run, &machine] {
+    if (machine.server.damaged_stripes == 0) {
+      return;
+    }
+    if (machine.process != nullptr) {
+      machine.process->store().verify();
+    }
+    verify_until_repaired(run, machine, base::Seconds(1));
+  });
+}
+
+}  // namespace
 
 void damage_blocks(Run& run, Machine& machine, base::Micros verify_delay) {
   run.trace("the store of " + machine.node.name + " is DAMAGED");
   run.count("stores damaged");
   machine.server.damaged_stripes = static_cast<std::uint16_t>(run.world().random() | 1U);
-  run.world().after(verify_delay, [&machine] {
-    if (machine.process != nullptr) {
-      machine.process->store().verify();
-    }
-  });
+  verify_until_repaired(run, machine, verify_delay);
 }
 
 void step_clock(Run& run, Machine& machine, std::int64_t step_ms) {

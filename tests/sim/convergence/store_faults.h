@@ -10,7 +10,7 @@ namespace kvferry::convergence::sim {
 inline constexpr std::int64_t kHourMs = 3'600'000;
 
 /// Makes the records of some segments unreadable. The store finds that when a call needs them, or
-/// when it verifies its checksums after `verify_delay`.
+/// when it verifies its checksums after `verify_delay` and then every second.
 void damage_blocks(Run& run, Machine& machine, base::Micros verify_delay);
 
 /// Steps the machine's clock. After a step ahead its store has dropped all values, as if each had
