@@ -143,11 +143,12 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
     purging->keys.push_back(purging->records.emplace_back(std::move(*record)).key);
   }
   const auto finish = [this, purging](StoreOutcome outcome) {
-    for (const Record& record :
-         std::span(purging->records)
-             .first(outcome == StoreOutcome::Done ? purging->records.size() : 0)) {
-      note_change(record.key, record.version, {});
-      ++node_.counters.purged;
+    for (const Record& record : purging->records) {
+      node_.records.note(record.key, {}, record.version);  // That undoes the early note below.
+      if (outcome == StoreOutcome::Done) {
+        note_change(record.key, record.version, {});
+        ++node_.counters.purged;
+      }
     }
     locks_.release(purging->keys);
     purging->done(outcome == StoreOutcome::Done);
@@ -163,6 +164,11 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
       }
     }
     purging->records = std::move(kept);
+    // The index drops the records in advance, because the store may erase them one by one. If a
+    // listing counted a segment in between, a later note would leave its count too low.
+    for (const Record& record : purging->records) {
+      node_.records.note(record.key, record.version, {});
+    }
     if (keys.empty()) {
       finish(found.outcome);
     } else {
