@@ -193,9 +193,12 @@ const MemberList* Identity::find_better_list() const {
     // place in it. A copy of this ring's stores has the same id, so wrong seeds alone must not
     // bring its list.
     const ListedMember* const listed = list.find(context_.self);
-    const bool is_from_member =
-        !own.exists() || link == contact.node ||
-        (listed != nullptr && listed->address == context_.state.held_address);
+    // A store that has never been a member has its place wherever the ring calls this process.
+    const std::string& held = context_.state.held_address;
+    const bool has_place =
+        listed != nullptr &&
+        (held.empty() ? contacts_.was_dialed_at(listed->address) : listed->address == held);
+    const bool is_from_member = !own.exists() || link == contact.node || has_place;
     best = list.version.ring_id == context_.ring_id() && is_from_member ? &list : best;
   }
   return best;

@@ -428,7 +428,11 @@ void Traces::review_rollback(const std::vector<const Hello*>& hellos) {
       has_own_history = has_own_history || objects_to(*hello) || has_gone_another_way(*hello);
     }
   }
-  is_rolled_back_ = is_rolled_back_ || (witnesses >= majority_ && !has_own_history);
+  // A member of an earlier release can take no side, so a dispute would wait for it forever.
+  const auto abstainers = static_cast<std::size_t>(
+      std::ranges::count_if(hellos, [](const Hello* hello) { return !hello->trace; }));
+  const bool is_proven = witnesses > 0 && witnesses + abstainers >= majority_;
+  is_rolled_back_ = is_rolled_back_ || (is_proven && !has_own_history);
 }
 
 void Traces::extend(Hello& hello, NodeId receiver, const Hello* theirs) const {

@@ -211,6 +211,28 @@ TEST_F(Witnesses, AStoreThatOpensAgainBringsNoLaterList) {
   EXPECT_FALSE(has_later_list());
 }
 
+TEST(Newcomer, WhoseOldListNamesNoLiveHostTakesTheListThatGivesItItsPlace) {
+  const MemberList old = changed(list_of("abc"), addition('a', "former"));
+  MemberList list = old;
+  for (const Change& change :
+       {addition('a', "a"), addition('b', "new-b"), addition('c', "new-c")}) {
+    list = changed(list, change);
+  }
+  Rig rig{std::string_view("bc")};
+  Hello b = hello_of('b', list);
+  b.held_address = "new-b";
+  rig.seeds['b'] = "new-b";
+  rig.start("new-b", b);
+  NodeState stored = store_of(old);
+  stored.members.held_address.clear();
+  rig.open(stored);
+  EXPECT_EQ(rig.node.list().version, old.version);  // Wrong seeds alone bring no list.
+  rig.call(b);
+  rig.run();
+  EXPECT_EQ(rig.node.list().version, list.version);
+  EXPECT_EQ(rig.node.role(), Role::Member);
+}
+
 TEST(Newcomer, KeepsItsIncarnationUnlessItHasBeenAMember) {
   for (const bool was_member : {false, true}) {
     const MemberList list = list_of("abc");
