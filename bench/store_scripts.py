@@ -79,7 +79,7 @@ def start(command: list[object], port: int, log: Path, stack: ExitStack) -> tupl
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--kvferry", default=ROOT / "build/release/kvferry", help="the program to measure")
-    parser.add_argument("--server", default=ROOT / "build/servers/valkey9/bin/valkey-server", help="the server to compare it with")
+    parser.add_argument("--server", default=ROOT / "build/servers/valkey9/bin/valkey-server", help="the other server")
     parser.add_argument("--keys", type=int, default=20_000, help="scripts per repetition, each with its own key")
     parser.add_argument("--depths", type=int, nargs="+", default=[1, 32], help="requests in flight")
     parser.add_argument("--reps", type=int, default=7, help="repetitions")

@@ -57,8 +57,9 @@ void check_conversion(std::uint8_t choice, std::string_view given) {
   const std::string body = std::string(kPrelude).append(kScripts.at(number));
   std::string error;
   const Program* program = interpreter.find(body);
-  program = program != nullptr ? program
-                               : interpreter.compile(std::make_shared<std::string>(body), error);
+  program = program != nullptr
+                ? program
+                : interpreter.compile(std::make_shared<std::string>(body), {}, error);
   require(program != nullptr);
 
   FixedHost host(given);
@@ -81,7 +82,7 @@ void check_conversion(std::uint8_t choice, std::string_view given) {
 
 void check_ring_form(std::string_view bytes) {
   std::vector<ChangedKey> changes;
-  require(fuzz::is_inside(read_report(bytes, changes), bytes));
+  require(fuzz::is_inside(read_report(bytes, changes).reply, bytes));
   if (const std::optional<RingCaller> caller = read_caller_word(bytes)) {
     require(caller_word(*caller).size() == bytes.size());
   }

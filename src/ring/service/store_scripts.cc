@@ -27,8 +27,9 @@ std::string_view store_script_command(const call::Origin& origin, const redis::R
   for (const std::string_view word : request.args.subspan(body != nullptr ? 2 : 0)) {
     append_bulk(scratch, word);
   }
-  append_bulk(scratch, script::caller_word(
-                           {.version = request.version, .rules = call::script_rules_of(origin)}));
+  append_bulk(scratch, script::caller_word({.version = request.version,
+                                            .has_sent_digest = body != nullptr,
+                                            .rules = call::script_rules_of(origin)}));
   return scratch;
 }
 

@@ -29,10 +29,12 @@ script::Caller begin_scripts(Exchange& exchange) {
     return {.version = exchange.version};
   }
   scripts->messages.clear();
+  scripts->has_stopped = false;
   return {.version = exchange.version,
           .rules = scripts->rules,
           .subscriptions = scripts->subscriptions.get(),
-          .messages = &scripts->messages};
+          .messages = &scripts->messages,
+          .has_stopped = &scripts->has_stopped};
 }
 
 void run_commands(Exchange& exchange, Workspace& workspace) {

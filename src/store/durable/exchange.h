@@ -42,7 +42,9 @@ struct Exchange {
   struct Scripts {
     std::string rules{};
     std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions{};
-    std::string messages{};  // run_exchange() replaces them.
+    // run_exchange() replaces these.
+    std::string messages{};
+    bool has_stopped = false;
   };
 
   call::Call* call = nullptr;  // It is null once the call has been answered.

@@ -4,7 +4,7 @@
 //           until the next call of that transaction.
 #pragma once
 
-#include "store/script/storage.h"
+#include "store/script/item.h"
 
 namespace kvferry::durable {
 

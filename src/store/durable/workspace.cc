@@ -92,6 +92,7 @@ std::size_t Workspace::run_first(std::string_view bytes, const script::Caller& c
 void Workspace::run_script(script::Words words, const script::Caller& caller, std::string& text) {
   switch (scripts_.run(words, caller, *this, text)) {
     case script::Runner::Outcome::Answered:
+    case script::Runner::Outcome::Stopped:
       break;
     case script::Runner::Outcome::Interrupted:
       resp::ReplyWriter(caller.version, text).error(kNotRunError);

@@ -80,6 +80,10 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
     run_command(words, reply, text);
   }
   std::optional<Item> find(std::string_view key) override { return find_item(key); }
+  std::size_t value_bytes(std::string_view key) override {
+    return find_item(key).value_or(Item{}).value.size();
+  }
+  std::size_t capacity_bytes() const override { return SIZE_MAX; }
   void restore(std::string_view key, const std::optional<Item>& item) override;
 
   Policy policy_;

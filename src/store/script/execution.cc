@@ -39,6 +39,16 @@ std::string_view tagged_part(std::string_view key, std::string_view hash_tag) {
              : key.substr(open + 1, close - open - 1);
 }
 
+/// Whether a client's session answers `command`, such as INFO, and the store cannot.
+bool needs_session(const Command& command) {
+  return command.routing == redis::Routing::Local && command.in_multi == redis::InMulti::Refused;
+}
+
+bool may_enlarge_keys(const Command& command) {
+  return command.is_write() && ((command.flags & redis::kDenyOom) != 0 ||
+                                command.id == Id::Rename || command.id == Id::Renamenx);
+}
+
 std::int64_t count_receivers(const pubsub::SubscriptionCounts& counts, const Command& command,
                              std::string_view channel) {
   using Kind = call::ChannelKind;
@@ -100,7 +110,10 @@ std::optional<std::string_view> Execution::call(Words words, resp::Version versi
     has_flushed_ = true;
     undo_.clear();
   }
-  return reply_;
+  if (may_enlarge_keys(command)) {
+    measure_written_keys();
+  }
+  return has_grown_too_much() ? std::nullopt : std::optional<std::string_view>(reply_);
 }
 
 /// Also finds the command's keys.
@@ -114,6 +127,11 @@ std::string_view Execution::check(const redis::Resolution& found, Words words) {
   }
   if ((command.flags & redis::kNoScript) != 0) {
     return "ERR This Redis command is not allowed from script";
+  }
+  if (needs_session(command)) {
+    error_ = fmt::format("ERR kvferry: a script cannot call '{}'; send it from the client",
+                         command.name);
+    return error_;
   }
   redis::find_keys(command, words, places_);
   keys_.clear();
@@ -185,6 +203,14 @@ bool Execution::save_written_keys(const Command& command) {
     }
   }
   return !is_undo_log_full_;
+}
+
+void Execution::measure_written_keys() {
+  for (std::size_t i = 0; i < keys_.size(); ++i) {
+    if (redis::is_written(places_.all()[i].access)) {
+      undo_.measure(keys_[i], *terms_.storage);
+    }
+  }
 }
 
 void Execution::run_pubsub(const Command& command, Words words, resp::ReplyWriter& reply) const {

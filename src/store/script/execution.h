@@ -6,6 +6,7 @@
 // Threads: One at a time.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,7 @@ class Execution final : public Host {
     Storage* storage = nullptr;
     Words declared_keys{};
     bool is_read_only = false;
+    std::size_t growth_bytes_max = 0;
     const acl::ScriptRules* rules = nullptr;  // Null allows everything.
     const RingTerms* ring = nullptr;          // Null outside a ring.
     /// Without this, PUBLISH returns 0.
@@ -51,6 +53,10 @@ class Execution final : public Host {
   bool has_flushed() const noexcept { return has_flushed_; }
   /// Whether the script was interrupted because its old values exceed kUndoBytesMax.
   bool is_undo_log_full() const noexcept { return is_undo_log_full_; }
+  /// Whether it was interrupted because it has exceeded Terms::growth_bytes_max.
+  bool has_grown_too_much() const noexcept {
+    return undo_.growth_bytes() > terms_.growth_bytes_max;
+  }
 
   // Host
   std::optional<std::string_view> call(Words words, resp::Version version) override;
@@ -64,6 +70,7 @@ class Execution final : public Host {
   std::string_view check_ring(const redis::Command& command, const RingTerms& ring);
 
   bool save_written_keys(const redis::Command& command);
+  void measure_written_keys();
   void run_pubsub(const redis::Command& command, Words words, resp::ReplyWriter& reply) const;
 
   const std::size_t reply_bytes_max_;

@@ -18,6 +18,7 @@
 
 #include "core/protocol/redis_commands/script_cache.h"
 #include "core/protocol/resp/reply_writer.h"
+#include "store/script/limits.h"
 #include "store/script/shebang.h"
 
 namespace kvferry::script {
@@ -58,6 +59,7 @@ struct Invocation {
   Words keys{};
   Words arguments{};
   resp::Version version = resp::Version::Two;  // Of the script's reply.
+  TimeLimit time_limit{};
 };
 
 enum class Ending : std::uint8_t {
@@ -78,7 +80,8 @@ class Interpreter {
   Program* find(const redis::ScriptDigest& digest);
   Program* find(std::string_view body);
   /// Returns null, and sets `error`, if the script is malformed or exceeds a limit.
-  Program* compile(std::shared_ptr<const std::string> body, std::string& error);
+  Program* compile(std::shared_ptr<const std::string> body, TimeLimit time_limit,
+                   std::string& error);
   /// Appends the script's reply to `reply` if the result is Answered, and otherwise nothing.
   Ending run(const Program& program, const Invocation& invocation, Host& host, std::string& reply);
   /// Drops the Lua state with all programs if it is large, or if a later script could tell what an

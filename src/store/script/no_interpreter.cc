@@ -20,7 +20,8 @@ Program* Interpreter::find(std::string_view /*body*/) {
   return nullptr;
 }
 
-Program* Interpreter::compile(std::shared_ptr<const std::string> /*body*/, std::string& error) {
+Program* Interpreter::compile(std::shared_ptr<const std::string> /*body*/, TimeLimit /*time_limit*/,
+                              std::string& error) {
   error = "ERR kvferry: this program was built without Lua 5.1, so its stores run no scripts; ";
   error.append("install kvferry's package or tarball, or ").append(kRedisAdvice);
   return nullptr;
@@ -31,6 +32,8 @@ Ending Interpreter::run(const Program& /*program*/, const Invocation& /*invocati
   return Ending::Interrupted;
 }
 
-void Interpreter::tidy() {}
+void Interpreter::tidy() {
+  static_cast<void>(memory_bytes_max_);
+}
 
 }  // namespace kvferry::script

@@ -9,7 +9,7 @@
 namespace kvferry::script {
 namespace {
 
-/// The digit of the protocol version follows, and then the rules.
+/// The digit of the protocol version follows, then d for a digest or b for a body, and the rules.
 constexpr std::string_view kCallerMark = "\xfe\xffkvferry caller 1:";
 /// The expiry of a key that has no item.
 constexpr std::string_view kNoItem = "-";
@@ -21,16 +21,18 @@ enum TermsBit : std::int64_t { kLoggedBit = 1, kReadBit = 2, kLimitsKeysBit = 4 
 std::string caller_word(const RingCaller& caller) {
   return std::string(kCallerMark)
       .append(caller.version == resp::Version::Two ? "2" : "3")
+      .append(caller.has_sent_digest ? "d" : "b")
       .append(caller.rules);
 }
 
 std::optional<RingCaller> read_caller_word(std::string_view word) {
-  if (!word.starts_with(kCallerMark) || word.size() == kCallerMark.size()) {
+  if (!word.starts_with(kCallerMark) || word.size() < kCallerMark.size() + 2) {
     return std::nullopt;
   }
   word.remove_prefix(kCallerMark.size());
-  return RingCaller{.version = word.front() == '3' ? resp::Version::Three : resp::Version::Two,
-                    .rules = word.substr(1)};
+  return RingCaller{.version = word[0] == '3' ? resp::Version::Three : resp::Version::Two,
+                    .has_sent_digest = word[1] == 'd',
+                    .rules = word.substr(2)};
 }
 
 std::string terms_word(const RingTerms& terms) {
@@ -40,6 +42,7 @@ std::string terms_word(const RingTerms& terms) {
                  (terms.is_read ? kReadBit : TermsBit{}) |
                  (terms.limits_keys ? kLimitsKeysBit : TermsBit{}));
   writer.integer(static_cast<std::int64_t>(terms.item_bytes_max));
+  writer.integer(terms.time_max.count());
   writer.bulk(terms.hash_tag);
   writer.bulk(terms.reserved_prefix);
   return word;
@@ -50,32 +53,43 @@ std::optional<RingTerms> read_terms_word(std::string_view word) {
   RingTerms terms;
   std::int64_t bits = 0;
   std::int64_t item_bytes_max = 0;
-  if (!cursor.integer(bits) || !cursor.integer(item_bytes_max) || !cursor.text(terms.hash_tag) ||
-      !cursor.text(terms.reserved_prefix)) {
+  std::int64_t time_max_ms = 0;
+  if (!cursor.integer(bits) || !cursor.integer(item_bytes_max) || !cursor.integer(time_max_ms) ||
+      !cursor.text(terms.hash_tag) || !cursor.text(terms.reserved_prefix)) {
     return std::nullopt;
   }
   terms.is_logged = (bits & kLoggedBit) != 0;
   terms.is_read = (bits & kReadBit) != 0;
   terms.limits_keys = (bits & kLimitsKeysBit) != 0;
   terms.item_bytes_max = static_cast<std::uint64_t>(item_bytes_max);
+  terms.time_max = base::Millis(time_max_ms);
   return terms;
 }
 
-void append_change(std::string_view key, const std::optional<Item>& item, std::string& body) {
+void begin_report(const Report& report, std::size_t change_count, std::string& out) {
+  constexpr std::size_t kWordsPerChange = 3;
+  resp::ReplyWriter writer(resp::Version::Two, out);
+  writer.array(2 + (kWordsPerChange * change_count));
+  writer.bulk(report.reply);
+  writer.bulk(report.is_stopped ? "1" : "0");
+}
+
+void append_change(std::string_view key, const std::optional<Item>& item, std::string& out) {
   const fmt::format_int expiry(item ? item->expiry_ms : 0);
-  resp::ReplyWriter writer(resp::Version::Two, body);
+  resp::ReplyWriter writer(resp::Version::Two, out);
   writer.bulk(key);
   writer.bulk(item ? std::string_view(expiry.data(), expiry.size()) : kNoItem);
   writer.bulk(item ? item->value : "");
 }
 
-std::string_view read_report(std::string_view report, std::vector<ChangedKey>& changes) {
+Report read_report(std::string_view bytes, std::vector<ChangedKey>& changes) {
   changes.clear();
-  resp::ReplyCursor cursor(report);
+  resp::ReplyCursor cursor(bytes);
   std::int64_t count = 0;
   std::string_view reply;
-  if (!cursor.array(count) || !cursor.text(reply)) {
-    return report;
+  std::string_view stopped;
+  if (!cursor.array(count) || !cursor.text(reply) || !cursor.text(stopped)) {
+    return {.reply = bytes};
   }
   std::string_view key;
   std::string_view expiry;
@@ -84,7 +98,7 @@ std::string_view read_report(std::string_view report, std::vector<ChangedKey>& c
     const bool is_present = resp::read_integer(expiry, item.expiry_ms);
     changes.push_back({.key = key, .item = is_present ? std::optional(item) : std::nullopt});
   }
-  return reply;
+  return {.reply = reply, .is_stopped = stopped == "1"};
 }
 
 }  // namespace kvferry::script

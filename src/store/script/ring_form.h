@@ -6,22 +6,25 @@
 //
 // The reply begins with one RESP3 push for each message that the script has published, as
 // ring/model/batch.h describes. Under RingTerms::is_logged it is wrapped in a report, which is an
-// array of bulk strings: the reply, and then the key, expiry and value of each changed key.
+// array of bulk strings: the reply, whether the script was stopped, and then the key, expiry and
+// value of each changed key.
 //
 // Lifetime: The views of a result point into the argument.
 // Threads:  The functions are pure.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "core/base/clock.h"
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/reply_writer.h"
-#include "store/script/storage.h"
+#include "store/script/item.h"
 
 namespace kvferry::script {
 
@@ -38,7 +41,8 @@ inline bool is_evaluation(const redis::Command& command) noexcept {
 
 struct RingCaller {
   resp::Version version = resp::Version::Two;
-  std::string_view rules{};  // See core/acl/script_rules.h.
+  bool has_sent_digest = false;  // Its node has replaced EVALSHA by EVAL.
+  std::string_view rules{};      // See core/acl/script_rules.h.
 };
 
 struct RingTerms {
@@ -49,6 +53,7 @@ struct RingTerms {
   std::string_view hash_tag{};
   std::string_view reserved_prefix{};  // No key may begin with it.
   std::uint64_t item_bytes_max = 0;    // For a key and its value; 0 sets no limit.
+  base::Millis time_max{0};            // It replaces both parts of the TimeLimit, unless it is 0.
 };
 
 std::string caller_word(const RingCaller& caller);
@@ -62,10 +67,16 @@ struct ChangedKey {
   std::optional<Item> item{};  // Only its value and its expiry are set.
 };
 
-/// Appends the three words of one key to the body of a report.
-void append_change(std::string_view key, const std::optional<Item>& item, std::string& body);
-/// Returns the script's reply, and sets `changes`. A store that has not run the script answers with
-/// a plain error, which this returns as it is.
-std::string_view read_report(std::string_view report, std::vector<ChangedKey>& changes);
+struct Report {
+  std::string_view reply{};
+  bool is_stopped = false;
+};
+/// Appends the start of a report, which `change_count` calls of append_change() must follow.
+void begin_report(const Report& report, std::size_t change_count, std::string& out);
+/// Appends the three words of one key.
+void append_change(std::string_view key, const std::optional<Item>& item, std::string& out);
+/// Also sets `changes`. A store that has not run the script answers with a plain error, which
+/// becomes the reply as it is.
+Report read_report(std::string_view bytes, std::vector<ChangedKey>& changes);
 
 }  // namespace kvferry::script

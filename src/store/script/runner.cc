@@ -52,6 +52,7 @@ Runner::Outcome refuse(std::string_view error, std::string& reply) {
 
 Runner::Runner(Shared& shared, std::size_t item_bytes_max)
     : shared_(shared),
+      item_bytes_max_(item_bytes_max),
       memory_bytes_max_(memory_bytes_max(item_bytes_max)),
       interpreter_(memory_bytes_max_),
       execution_(memory_bytes_max_, shared.log) {}
@@ -75,10 +76,14 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
       !redis::check_count(found, words, static_cast<std::uint32_t>(words.size()), error)) {
     return refuse(error, reply);
   }
+  time_limit_ = {};
+  has_failed_to_compile_ = false;
   Outcome outcome = Outcome::Answered;
   if (command.key_rule != redis::KeyRule::Script) {
     resp::ReplyWriter writer(caller.version, reply);
     manage_scripts(command, words, writer);
+  } else if (caller.has_stopped != nullptr && *caller.has_stopped) {
+    refuse(kAfterStopError, reply);
   } else if (caller.is_ring) {
     outcome = evaluate_for_ring(command, words, storage, reply);
   } else {
@@ -86,6 +91,10 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
         command, words, caller,
         {.storage = &storage, .subscriptions = caller.subscriptions, .messages = caller.messages},
         reply);
+  }
+  if (caller.has_stopped != nullptr &&
+      (outcome == Outcome::Stopped || outcome == Outcome::Flushed)) {
+    *caller.has_stopped = true;
   }
   execution_.end();
   interpreter_.tidy();
@@ -122,8 +131,9 @@ void Runner::manage_scripts(const redis::Command& command, Words words, resp::Re
 
 Program* Runner::compile(std::shared_ptr<const std::string> body, resp::ReplyWriter& reply) {
   std::string error;
-  Program* const program = interpreter_.compile(std::move(body), error);
+  Program* const program = interpreter_.compile(std::move(body), time_limit_, error);
   if (program == nullptr) {
+    has_failed_to_compile_ = true;
     reply.error(error);
   }
   return program;
@@ -204,16 +214,18 @@ Runner::Outcome Runner::evaluate(const redis::Command& command, Words words, con
   terms.declared_keys = words.subspan(kFirstKeyAt, key_count);
   terms.is_read_only =
       terms.is_read_only || is_read_command || program->writes == Shebang::Writes::Forbidden;
+  terms.growth_bytes_max = growth_bytes_max(item_bytes_max_, terms.storage->capacity_bytes());
   execution_.begin(terms);
   const Invocation invocation{.keys = terms.declared_keys,
                               .arguments = words.subspan(kFirstKeyAt + key_count),
-                              .version = caller.version};
+                              .version = caller.version,
+                              .time_limit = time_limit_};
   switch (interpreter_.run(*program, invocation, execution_, reply)) {
     case Ending::Answered:
       return Outcome::Answered;
     case Ending::OutOfTime:
-      return stop(fmt::format("may take {} ms of CPU time, and {} ms in all", kCpuTimeMax.count(),
-                              kElapsedTimeMax.count()),
+      return stop(fmt::format("may take {} ms of CPU time, and {} ms in all",
+                              time_limit_.cpu.count(), time_limit_.elapsed.count()),
                   reply);
     case Ending::OutOfMemory:
       return stop(fmt::format("may take {} MiB of memory", memory_bytes_max_ >> kMebibyteBits),
@@ -224,6 +236,9 @@ Runner::Outcome Runner::evaluate(const redis::Command& command, Words words, con
   if (execution_.is_undo_log_full()) {
     return stop(fmt::format("may change {} MiB of values", kUndoBytesMax >> kMebibyteBits), reply);
   }
+  if (execution_.has_grown_too_much()) {
+    return stop(fmt::format("may add {} bytes to this store", terms.growth_bytes_max), reply);
+  }
   execution_.roll_back();
   return Outcome::Interrupted;
 }
@@ -231,11 +246,11 @@ Runner::Outcome Runner::evaluate(const redis::Command& command, Words words, con
 Runner::Outcome Runner::stop(std::string_view reason, std::string& reply) {
   execution_.roll_back();
   const bool has_flushed = execution_.has_flushed();
-  refuse(
-      fmt::format("ERR kvferry: the script was stopped, and {}; a script {}, so divide its work",
-                  has_flushed ? "only its flush has taken effect" : "has changed nothing", reason),
-      reply);
-  return has_flushed ? Outcome::Flushed : Outcome::Answered;
+  refuse(fmt::format("ERR kvferry: the script was stopped, and {}; a script {}, so divide its work",
+                     has_flushed ? "only its flush has taken effect" : "its writes were undone",
+                     reason),
+         reply);
+  return has_flushed ? Outcome::Flushed : Outcome::Stopped;
 }
 
 std::string Runner::collect_changes(const RingTerms& ring, Storage& storage, std::size_t& count) {
@@ -263,24 +278,29 @@ Runner::Outcome Runner::evaluate_for_ring(const redis::Command& command, Words w
   if (!ring || !client || words.size() < kFirstKeyAt + kRingWords) {
     return refuse(kEarlierReleaseError, reply);
   }
-  const Outcome outcome = evaluate(
+  if (ring->time_max.count() > 0) {
+    time_limit_ = {.cpu = ring->time_max, .elapsed = ring->time_max};
+  }
+  Outcome outcome = evaluate(
       command, words.first(words.size() - kRingWords),
       {.version = client->version, .rules = client->rules},
       {.storage = &storage, .is_read_only = ring->is_read, .ring = &*ring, .messages = &messages_},
       answer_);
+  // A node also remembers the scripts that do not compile, which Redis forgets.
+  if (client->has_sent_digest && has_failed_to_compile_) {
+    answer_.clear();
+    refuse(kNoScriptError, answer_);
+  }
   std::size_t count = 0;
   if (const std::string obstacle = collect_changes(*ring, storage, count); !obstacle.empty()) {
     count = 0;
     changes_.clear();
     answer_.clear();
-    stop(obstacle, answer_);
+    outcome = stop(obstacle, answer_);
   }
   answer_.insert(0, messages_);
   if (outcome != Outcome::Interrupted && ring->is_logged) {
-    constexpr std::size_t kWordsPerChange = 3;
-    resp::ReplyWriter writer(resp::Version::Two, reply);
-    writer.array(1 + (kWordsPerChange * count));
-    writer.bulk(answer_);
+    begin_report({.reply = answer_, .is_stopped = outcome == Outcome::Stopped}, count, reply);
     reply.append(changes_);
   } else {
     reply.append(answer_);

@@ -8,27 +8,22 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "core/acl/script_rules.h"
-#include "core/base/log.h"
 #include "core/protocol/redis_commands/command.h"
-#include "core/protocol/redis_commands/script_cache.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "core/pubsub/subscription_counts.h"
 #include "store/script/execution.h"
 #include "store/script/interpreter.h"
+#include "store/script/limits.h"
+#include "store/script/shared.h"
 #include "store/script/storage.h"
 
 namespace kvferry::script {
-
-/// What the runners of one store have in common.
-struct Shared {
-  redis::ScriptCache cache;
-  base::Log* log = nullptr;  // For redis.log(). It may be null.
-};
 
 /// Who has sent a command.
 struct Caller {
@@ -39,6 +34,8 @@ struct Caller {
   pubsub::SharedSubscriptionCounts* subscriptions = nullptr;
   /// Receives the script's messages, which the caller must publish; see messages.h.
   std::string* messages = nullptr;
+  /// The scripts of one transaction share this flag. Once it is set, no further one runs.
+  bool* has_stopped = nullptr;
 };
 
 class Runner {
@@ -46,7 +43,8 @@ class Runner {
   enum class Outcome : std::uint8_t {
     Answered,
     Interrupted,  // The storage has not admitted a command. There is no reply, and no change.
-    Flushed,      // The reply is an error, but the stopped script has emptied the store.
+    Stopped,      // The script has reached a limit. The reply is an error, and there is no change.
+    Flushed,      // The same, except that the script has emptied the store.
   };
 
   /// `shared` must outlive the runner. `item_bytes_max` is the store's limit.
@@ -77,10 +75,14 @@ class Runner {
   std::string collect_changes(const RingTerms& ring, Storage& storage, std::size_t& count);
 
   Shared& shared_;
+  const std::size_t item_bytes_max_;
   const std::size_t memory_bytes_max_;
   Interpreter interpreter_;
   Execution execution_;
   std::map<std::string, std::optional<acl::ScriptRules>, std::less<>> rules_;  // By their text.
+  // These belong to the present command.
+  TimeLimit time_limit_;
+  bool has_failed_to_compile_ = false;
   // These belong to a script of a ring.
   std::string messages_;
   std::string answer_;

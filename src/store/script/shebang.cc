@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
-#include <span>
 #include <vector>
 
 #include "core/base/text.h"
+#include "core/protocol/resp/inline_words.h"
 
 namespace kvferry::script {
 namespace {
@@ -18,6 +18,23 @@ constexpr std::string_view kFlagsOption = "flags=";
 /// A longer first line is malformed, which bounds the work and the errors.
 constexpr std::size_t kShebangBytesMax = 1024;
 
+void read_option(std::string_view option, Shebang& shebang) {
+  if (!option.starts_with(kFlagsOption)) {
+    shebang.error = "ERR Unknown lua shebang option: " + std::string(option);
+    return;
+  }
+  std::string_view rest = option.substr(kFlagsOption.size());
+  for (bool has_more = !rest.empty(); has_more && shebang.error.empty();) {
+    has_more = rest.find(',') != std::string_view::npos;
+    const std::string_view flag = base::take_until(rest, ",");
+    if (flag == "no-writes") {
+      shebang.writes = Shebang::Writes::Forbidden;
+    } else if (std::ranges::count(kIdleFlags, flag) == 0) {
+      shebang.error = "ERR Unexpected flag in script shebang: " + std::string(flag);
+    }
+  }
+}
+
 }  // namespace
 
 Shebang read_shebang(std::string_view body) {
@@ -28,23 +45,17 @@ Shebang read_shebang(std::string_view body) {
   if (end > kShebangBytesMax) {
     return {.error = "ERR Invalid script shebang"};
   }
-  const std::vector<std::string_view> words = base::split_words(body.substr(0, end));
-  if (words.front() != "#!lua") {
-    return {.error = "ERR Unexpected engine in script shebang: " + std::string(words.front())};
+  std::string bytes;
+  std::vector<resp::WordPlace> places;
+  if (!resp::read_inline_words(body.substr(0, end), bytes, places)) {
+    return {.error = "ERR Invalid engine in script shebang"};
+  }
+  if (const std::string engine = bytes.substr(0, places.front().size); engine != "#!lua") {
+    return {.error = "ERR Unexpected engine in script shebang: " + engine};
   }
   Shebang shebang{.writes = Shebang::Writes::Allowed, .code = body.substr(end)};
-  for (const std::string_view option : std::span(words).subspan(1)) {
-    if (!option.starts_with(kFlagsOption)) {
-      return {.error = "ERR Unknown lua shebang option: " + std::string(option)};
-    }
-    for (std::string_view rest = option.substr(kFlagsOption.size()); !rest.empty();) {
-      const std::string_view flag = base::take_until(rest, ",");
-      if (flag == "no-writes") {
-        shebang.writes = Shebang::Writes::Forbidden;
-      } else if (std::ranges::count(kIdleFlags, flag) == 0) {
-        return {.error = "ERR Unexpected flag in script shebang: " + std::string(flag)};
-      }
-    }
+  for (std::size_t i = 1; i < places.size() && shebang.error.empty(); ++i) {
+    read_option(std::string_view(bytes).substr(places[i].begin, places[i].size), shebang);
   }
   return shebang;
 }

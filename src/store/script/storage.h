@@ -4,7 +4,7 @@
 // Threads: That of the script.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,22 +12,9 @@
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "store/script/interpreter.h"
+#include "store/script/item.h"
 
 namespace kvferry::script {
-
-/// All that a store keeps of a key.
-struct Item {
-  std::string_view value{};
-  std::uint64_t cas = 0;
-  std::int64_t expiry_ms = 0;  // A Unix time, or 0 if the item never expires.
-  std::uint32_t client_flags = 0;
-  // These belong to memcached's meta commands.
-  bool is_base64_key = false;
-  bool is_stale = false;
-  bool was_won = false;
-
-  friend bool operator==(const Item&, const Item&) = default;
-};
 
 class Storage {
  public:
@@ -37,6 +24,10 @@ class Storage {
   virtual void run(Words words, resp::ReplyWriter& reply, const std::string& text) = 0;
   /// The value is valid until the next call. A key that the store cannot hold is absent.
   virtual std::optional<Item> find(std::string_view key) = 0;
+  /// Returns the size of the key's value, or 0.
+  virtual std::size_t value_bytes(std::string_view key) = 0;
+  /// Returns how much the store holds before it evicts, or SIZE_MAX if it never does.
+  virtual std::size_t capacity_bytes() const = 0;
   /// Brings a key back to what find() has returned earlier.
   virtual void restore(std::string_view key, const std::optional<Item>& item) = 0;
 

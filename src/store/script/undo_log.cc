@@ -12,6 +12,8 @@ namespace {
 
 /// The first keys are found by comparing them, so that the usual script allocates nothing.
 constexpr std::size_t kUnindexedKeys = 16;
+/// A store needs about this much for an item beyond its key and value.
+constexpr std::size_t kNewItemBytes = 32;
 constexpr std::size_t kUndoBytesKept = std::size_t{64} << 10;
 
 }  // namespace
@@ -64,6 +66,15 @@ bool UndoLog::save(std::string_view key, bool deletes, Storage& storage) {
   return true;
 }
 
+void UndoLog::measure(std::string_view key, Storage& storage) {
+  Saved& saved = *find(key);
+  const std::size_t bytes =
+      storage.value_bytes(key) + (saved.item ? 0 : key.size() + kNewItemBytes);
+  growth_bytes_ -= saved.growth_bytes;
+  saved.growth_bytes = bytes - std::min(bytes, saved.value_bytes);
+  growth_bytes_ += saved.growth_bytes;
+}
+
 /// The latest keys come first, which frees their memory before the earlier values need it.
 void UndoLog::roll_back(Storage& storage) {
   for (const Saved& saved : std::views::reverse(saved_)) {
@@ -83,6 +94,7 @@ void UndoLog::clear() {
   }
   saved_.clear();
   bytes_.clear();
+  growth_bytes_ = 0;
 }
 
 }  // namespace kvferry::script

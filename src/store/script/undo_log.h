@@ -19,6 +19,10 @@ class UndoLog {
   /// Call it before each write of `key`. `deletes` says that the write is a deletion. Returns false
   /// if the log has outgrown kUndoBytesMax, and the write must not run.
   bool save(std::string_view key, bool deletes, Storage& storage);
+  /// Call it after a write that may have enlarged `key`, which must have been saved.
+  void measure(std::string_view key, Storage& storage);
+  /// Returns about how much memory the measured keys take beyond their old values.
+  std::size_t growth_bytes() const noexcept { return growth_bytes_; }
   void roll_back(Storage& storage);
   /// Forgets all keys.
   void clear();
@@ -40,6 +44,7 @@ class UndoLog {
     std::size_t key_at = 0;  // In `bytes_`, where the value follows the key.
     std::size_t key_bytes = 0;
     std::size_t value_bytes = 0;
+    std::size_t growth_bytes = 0;
     std::optional<Item> item{};  // Without its value.
     bool is_deleted = false;
   };
@@ -50,6 +55,7 @@ class UndoLog {
 
   std::vector<Saved> saved_;
   std::string bytes_;
+  std::size_t growth_bytes_ = 0;
   std::unordered_map<std::string, std::size_t> later_places_;  // Of all keys but the first few.
 };
 

@@ -84,6 +84,7 @@ DiskLogWork::DiskLogWork(const LogWork& work, bool is_redis, ScriptSetting scrip
   keep(work_.hard_state);
   KVF_CHECK(bytes_.size() == size);  // The buffer has not moved, so the views are valid.
   work_.steps = steps_;
+  scripts_.runs_on_engine_thread = is_read_only();  // See Client::submit_read().
 }
 
 Refusals DiskLogWork::refusals() const {

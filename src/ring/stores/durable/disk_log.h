@@ -47,7 +47,7 @@ class DiskLogWork {
   Refusals refusals() const;
 
   const bool is_redis_;
-  const ScriptSetting scripts_;
+  ScriptSetting scripts_;
   std::string bytes_;
   std::vector<LogStep> steps_;
   LogWork work_;

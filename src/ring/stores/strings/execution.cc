@@ -4,6 +4,7 @@
 
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
+#include "store/script/limits.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -19,6 +20,10 @@ bool needs_no_key(std::string_view text) {
          (command.key_rule == redis::KeyRule::None && !command.is_write());
 }
 
+std::string error_line(std::string_view text) {
+  return std::string("-").append(text).append("\r\n");
+}
+
 }  // namespace
 
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
@@ -31,14 +36,16 @@ StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_
 }
 
 CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
+  is_transaction_stopped_ = is_transaction_stopped_ && at.element().is_joined;
   if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
     return {.error = refusal->second};
   }
   const CommandPlan plan = plan_command(at.element(), items);
   if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
-    if (scripts_.has_earlier_member) {
-      static const std::string kRefusal = "-" + std::string(script::kEarlierReleaseError) + "\r\n";
-      return {.error = kRefusal};
+    if (scripts_.has_earlier_member || is_transaction_stopped_) {
+      static const std::string kAfterStop = error_line(script::kAfterStopError);
+      static const std::string kEarlierRelease = error_line(script::kEarlierReleaseError);
+      return {.error = is_transaction_stopped_ ? kAfterStop : kEarlierRelease};
     }
     const bool is_read = at.element().kind == LogRequest::Kind::Read;
     planner_.append_word(logged_script_terms(work_, scripts_, is_read));
@@ -135,7 +142,10 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
 /// Each changed key gets one effect, which has its final value.
 void StringExecution::record_script(const Cursor& at, std::string_view report, Items& items) {
   const Dialect& dialect = planner_.dialect();
-  Encoder(result_.steps[at.step()].replies).put(script::read_report(report, changes_));
+  const auto [reply, is_stopped] = script::read_report(report, changes_);
+  Encoder(result_.steps[at.step()].replies).put(reply);
+  is_transaction_stopped_ = is_stopped;
+  scripts_.has_stopped_one = scripts_.has_stopped_one || is_stopped;
   effect_.keys.resize(1);
   for (const auto& [key, item] : changes_) {
     if (!dialect.can_store(key)) {

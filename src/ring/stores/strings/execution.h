@@ -64,7 +64,8 @@ class StringExecution {
 
   const LogWork work_;
   const Refusals refusals_;
-  const ScriptSetting scripts_;
+  ScriptSetting scripts_;
+  bool is_transaction_stopped_ = false;  // One of its scripts has reached a limit.
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;

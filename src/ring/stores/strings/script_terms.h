@@ -16,6 +16,9 @@ struct ScriptSetting {
   /// Such a member passes on whatever a client sends, so a script's caller could be forged.
   bool has_earlier_member = false;
 
+  bool runs_on_engine_thread = true;
+  bool has_stopped_one = false;  // An earlier script of the same work has reached a limit.
+
   static ScriptSetting of(const NodeStoreOptions& options);
 };
 

@@ -28,7 +28,7 @@
 #include "store/local/store_events.h"
 #include "store/local/store_exchange.h"
 #include "store/local/store_target.h"
-#include "store/script/runner.h"
+#include "store/script/shared.h"
 
 namespace kvferry::runtime {
 

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/effect.h"
+#include "core/protocol/redis_commands/request.h"
 #include "store/flash/log.h"
 #include "store/local/redis/expiry.h"
 
@@ -50,7 +52,8 @@ void ScriptStorage::hold_all() {
 }
 
 bool ScriptStorage::admit(const redis::Command& command, script::Words keys) {
-  needed_keys_ = loan_ && !command.has(redis::Trait::IgnoresOldValue) ? keys : script::Words();
+  command_ = &command;
+  keys_ = keys;
   if (command.has(redis::Trait::AllKeys)) {
     return held_.all();
   }
@@ -61,7 +64,12 @@ bool ScriptStorage::admit(const redis::Command& command, script::Words keys) {
 void ScriptStorage::run(script::Words words, resp::ReplyWriter& reply,
                         const std::string& /*text*/) {
   drop_fetched_above(kFetchedBytesKept);
-  for (const std::string_view key : needed_keys_) {
+  const redis::Request request{.command = *command_,
+                               .args = words,
+                               .arg_count = static_cast<std::uint32_t>(words.size()),
+                               .bytes = {}};
+  const bool may_need_flash = loan_ && redis::reads_old_value(request);
+  for (const std::string_view key : may_need_flash ? keys_ : script::Words()) {
     if (fetched_bytes_ > kFetchedBytesMax) {
       reply.error(
           "ERR kvferry: the values on flash do not fit in a script's memory; name fewer keys");
@@ -106,6 +114,19 @@ std::optional<script::Item> ScriptStorage::find(std::string_view key) {
   store_.read(hashed, {.is_use = false}, now_,
               store::ItemVisitor::to<&ScriptStorage::on_item>(this));
   return found_;
+}
+
+std::size_t ScriptStorage::value_bytes(std::string_view key) {
+  struct Visit {
+    std::size_t bytes = 0;
+    void on_item(const store::ItemView& view) { bytes = view.value_bytes; }
+  };
+  Visit visit;
+  if (is_storable(key)) {
+    store_.read(store::Key(key), {.is_use = false, .needs_value = false}, now_,
+                store::ItemVisitor::to<&Visit::on_item>(&visit));
+  }
+  return visit.bytes;
 }
 
 void ScriptStorage::restore(std::string_view key, const std::optional<script::Item>& item) {

@@ -43,6 +43,8 @@ class ScriptStorage final : public script::Storage, private store::Lender {
   bool admit(const redis::Command& command, script::Words keys) override;
   void run(script::Words words, resp::ReplyWriter& reply, const std::string& text) override;
   std::optional<script::Item> find(std::string_view key) override;
+  std::size_t value_bytes(std::string_view key) override;
+  std::size_t capacity_bytes() const override { return store_.limit_bytes(); }
   void restore(std::string_view key, const std::optional<script::Item>& item) override;
 
  private:
@@ -68,7 +70,8 @@ class ScriptStorage final : public script::Storage, private store::Lender {
   std::optional<store::Loan> loan_;
   std::map<std::uint64_t, std::string> fetched_;  // By checksum.
   std::size_t fetched_bytes_ = 0;
-  script::Words needed_keys_;  // The admitted command needs their values.
+  const redis::Command* command_ = nullptr;  // It was admitted last, with `keys_`.
+  script::Words keys_;
 };
 
 }  // namespace kvferry::local

@@ -110,7 +110,8 @@ Program* Interpreter::find(std::string_view body) {
   return found == state_->by_body.end() ? nullptr : found->second;
 }
 
-Program* Interpreter::compile(std::shared_ptr<const std::string> body, std::string& error) {
+Program* Interpreter::compile(std::shared_ptr<const std::string> body, TimeLimit time_limit,
+                              std::string& error) {
   Shebang shebang = read_shebang(*body);
   if (!shebang.error.empty()) {
     error = std::move(shebang.error);
@@ -123,7 +124,7 @@ Program* Interpreter::compile(std::shared_ptr<const std::string> body, std::stri
   lua_State* const lua = sandbox.lua();
   int function = LUA_NOREF;
   error = "ERR Error compiling script (new function): ";
-  const std::optional<Ending> limit = sandbox.guard([&] {
+  const std::optional<Ending> limit = sandbox.guard(time_limit, [&] {
     if (lua_gettop(lua) == 0) {
       prepare_stack(lua);
     }
@@ -156,7 +157,7 @@ Ending Interpreter::run(const Program& program, const Invocation& invocation, Ho
   const std::size_t reply_begin = reply.size();
   sandbox.run = {.host = &host};
   sandbox.error_place.clear();
-  const std::optional<Ending> limit = sandbox.guard([&] {
+  const std::optional<Ending> limit = sandbox.guard(invocation.time_limit, [&] {
     set_global_array(sandbox, kKeysNameSlot, invocation.keys);
     set_global_array(sandbox, kArgumentsNameSlot, invocation.arguments);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, program.function);

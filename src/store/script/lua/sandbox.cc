@@ -102,7 +102,8 @@ bool Sandbox::is_late(base::Nanos now) noexcept {
   if (!cpu_time_at_start_) {
     cpu_time_at_start_ = cpu_time;
   }
-  return cpu_time - *cpu_time_at_start_ > kCpuTimeMax || now - began_at_ > kElapsedTimeMax;
+  const base::Nanos used = cpu_time - *cpu_time_at_start_;
+  return used > time_limit_.cpu || (used > kCpuTimeMin && now - began_at_ > time_limit_.elapsed);
 }
 
 /// A coroutine always gets the frequent checks, because allocate() cannot tell which one runs.

@@ -18,6 +18,7 @@
 #include "core/base/clock.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "store/script/interpreter.h"
+#include "store/script/limits.h"
 #include "store/script/lua/api.h"
 
 namespace kvferry::script {
@@ -43,7 +44,8 @@ class Sandbox {
   /// Runs `work`, which must hold no object with a destructor, and returns the limit that has
   /// stopped it, if any. Every use of lua() belongs in such a call.
   template <typename Work>
-  std::optional<Ending> guard(Work work) {
+  std::optional<Ending> guard(TimeLimit time_limit, Work work) {
+    time_limit_ = time_limit;
     return guard([](void* context) { (*static_cast<Work*>(context))(); }, &work);
   }
   [[noreturn]] void stop(Ending limit);
@@ -95,6 +97,7 @@ class Sandbox {
   bool is_spoiled_ = false;
   std::optional<Ending> limit_;
   unsigned ticks_ = 0;
+  TimeLimit time_limit_;
   base::Nanos began_at_{};
   base::Nanos checked_at_{};
   std::optional<base::Nanos> cpu_time_at_start_;

@@ -105,6 +105,11 @@ TEST_P(StoreScriptLog, HasNoEffectUnlessAKeyHasChangedOrWasDeleted) {
   EXPECT_THAT(leader.effects, HasSubstr("evicted"));
 }
 
+TEST_P(StoreScriptLog, DoesNotKnowTheDigestOfAMalformedScript) {
+  const std::string caller = script::caller_word({.has_sent_digest = true});
+  EXPECT_THAT(Node(GetParam()).lead(script_of("return (", caller)), HasSubstr("NOSCRIPT"));
+}
+
 TEST_P(StoreScriptLog, PutsTheMessagesBeforeTheReply) {
   EXPECT_EQ(Node(GetParam()).lead(script_of("return redis.call('publish', 'c', 'm')")),
             ">3\r\n$7\r\npublish\r\n$1\r\nc\r\n$1\r\nm\r\n:0\r\n");

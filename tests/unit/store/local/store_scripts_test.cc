@@ -1,4 +1,5 @@
 // Scripts on the embedded store: atomicity, undoing, the shared cache, rules and flash.
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -78,7 +79,7 @@ TEST(StoreScripts, ChangeNothingIfTheyAreStopped) {
                           "redis.call('incr', 'number') redis.call('rename', 'moved', 'target') "
                           "for i = 1, 200 do redis.call('incr', 'new' .. i % 50) end" +
                           std::string(kRunaway)),
-              HasSubstr("has changed nothing; a script may take 68 MiB"));
+              HasSubstr("its writes were undone; a script may take 68 MiB"));
   EXPECT_EQ(worker.send({"MGET", "number", "moved"}), "*2\r\n$1\r\n7\r\n$1\r\nm\r\n");
   EXPECT_EQ(worker.send({"GET", "large"}), "$100000\r\n" + large + "\r\n");
   EXPECT_EQ(worker.send({"PEXPIRETIME", "large"}), ":4000000000123\r\n");
@@ -87,6 +88,26 @@ TEST(StoreScripts, ChangeNothingIfTheyAreStopped) {
       worker.eval("redis.call('flushall') redis.call('set', 'a', 1)" + std::string(kRunaway)),
       HasSubstr("only its flush has taken effect"));
   EXPECT_EQ(worker.send({"DBSIZE"}), ":0\r\n");
+}
+
+TEST(StoreScripts, AreStoppedBeforeTheyEvictTheOtherKeys) {
+  store::Store store({.limit_bytes = std::size_t{8} << 20});
+  Worker worker(store);
+  worker.send({"SET", "kept", "v"});
+  EXPECT_THAT(worker.eval("for i = 1, 1e9 do redis.call('setrange', 'k' .. i, 5e5, 'x') end"),
+              HasSubstr("may add 3145728 bytes"));
+  EXPECT_EQ(worker.send({"KEYS", "*"}), "*1\r\n$4\r\nkept\r\n");
+  EXPECT_EQ(worker.eval("for i = 1, 9 do redis.call('setrange', 'k', 5e5, 'x') end return 1"),
+            ":1\r\n");
+}
+
+TEST(StoreScripts, ReadTheFirstLineAsRedisDoes) {
+  store::Store store({});
+  Worker worker(store);
+  EXPECT_EQ(worker.eval("#!lua \"flags=no-writes,allow-oom\"\r\nreturn 1"), ":1\r\n");
+  EXPECT_THAT(worker.eval("#!lua flags=no-writes,\n"), HasSubstr("Unexpected flag"));
+  EXPECT_THAT(worker.eval("#!lua \"\n"), HasSubstr("Invalid engine"));
+  EXPECT_THAT(worker.eval("#!lua\nredis.call('info')"), HasSubstr("@user_script:2"));
 }
 
 TEST(StoreScripts, AreAtomicWithUndeclaredKeys) {
@@ -172,7 +193,7 @@ TEST(StoreScripts, ReadAndRestoreValuesOnFlash) {
   rig.set_on_flash("deleted", value);
   EXPECT_EQ(worker.eval("return #redis.call('get', 'read')"), ":20000\r\n");
   EXPECT_THAT(worker.eval("redis.call('del', 'deleted')" + std::string(kRunaway)),
-              HasSubstr("has changed nothing"));
+              HasSubstr("its writes were undone"));
   EXPECT_EQ(rig.client.get("deleted"), value);
 }
 

@@ -29,12 +29,13 @@ class Rig final : public Host {
     std::string reply;
     const Program* program = interpreter_.find(body);
     if (program == nullptr) {
-      program = interpreter_.compile(std::make_shared<std::string>(body), reply);
+      program = interpreter_.compile(std::make_shared<std::string>(body), {}, reply);
     }
     Ending ending = Ending::Answered;
     if (program != nullptr) {
       reply.clear();
-      ending = interpreter_.run(*program, {.version = version}, *this, reply);
+      ending =
+          interpreter_.run(*program, {.version = version, .time_limit = time_limit}, *this, reply);
     }
     interpreter_.tidy();
     if (ending == Ending::Answered) {
@@ -66,6 +67,7 @@ class Rig final : public Host {
   void log(LogLevel /*level*/, Words /*words*/) override {}
 
   std::string answer;
+  TimeLimit time_limit{.cpu = base::Seconds(60), .elapsed = base::Seconds(600)};
   int calls = 0;
 
  private:
@@ -206,6 +208,7 @@ class StoreScriptRunaway : public testing::TestWithParam<const char*> {};
 
 TEST_P(StoreScriptRunaway, IsStoppedAndTheNextScriptRuns) {
   Rig rig;
+  rig.time_limit.cpu = base::Millis(50);
   EXPECT_THAT(rig.run(GetParam()), testing::AnyOf("time", "memory"));
   EXPECT_EQ(rig.run("return 1"), ":1\r\n");
 }
@@ -221,7 +224,7 @@ INSTANTIATE_TEST_SUITE_P(
         "local s, t = ('\\0'):rep(1e6), {} for i = 1, 1e5 do t[i] = s end table.sort(t)",
         "table.insert({}, -2147483000, 1)",
         "loadstring(('do local function f(a) return ' .. ('a and '):rep(6e4) .. 'a end end "
-        "'):rep(30))",
+        "'):rep(9))",
         "while true do pcall(string.rep, 'x', 1e9) end",
         "local s = 'x' while true do pcall(function() s = s .. s end) end",
         "local t = {} for i = 1, 1e9 do t[i] = {} end",

@@ -1,0 +1,16 @@
+// Shared: what all threads that run the scripts of one store have in common.
+//
+// Threads: Any.
+#pragma once
+
+#include "core/base/log.h"
+#include "core/protocol/redis_commands/script_cache.h"
+
+namespace kvferry::script {
+
+struct Shared {
+  redis::ScriptCache cache;
+  base::Log* log = nullptr;  // For redis.log(). It may be null.
+};
+
+}  // namespace kvferry::script
