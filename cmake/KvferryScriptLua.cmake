@@ -24,7 +24,7 @@ block()
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
     "${KVFERRY_LUA51_ARCHIVE}" "${KVFERRY_CJSON_ARCHIVE}" "${KVFERRY_BITOP_ARCHIVE}")
 
-  # cjson's memory and loops count against a script's limits; see src/store/script/lua/json_limits.cc.
+  # cjson's memory and loops, and Lua's strcoll, count against a script's limits; see src/store/script/lua/library_limits.cc.
   set(limited malloc=kvf_json_malloc realloc=kvf_json_realloc free=kvf_json_free
     lua_next=kvf_json_next lua_pushlstring=kvf_json_pushlstring)
   list(TRANSFORM limited PREPEND --redefine-sym=)
@@ -37,7 +37,7 @@ block()
 
   execute_process(COMMAND "${CMAKE_NM}" --extern-only --defined-only joined.o OUTPUT_VARIABLE table ${options})
   string(REGEX REPLACE "[^\n]* ([^ \n]+)\n" "\\1 kvf51_\\1\n" pairs "${table}")
-  file(WRITE "${folder}/names.txt" "${pairs}")
+  file(WRITE "${folder}/names.txt" "${pairs}strcoll kvf_lua_strcoll\n")
   execute_process(COMMAND "${CMAKE_OBJCOPY}" --redefine-syms=names.txt joined.o renamed.o ${options})
   file(COPY_FILE "${folder}/renamed.o" "${KVFERRY_SCRIPT_LUA_OBJECT}" ONLY_IF_DIFFERENT)
   string(REGEX REPLACE "([^\n]+)\n" "#define \\1\n" names "${pairs}")

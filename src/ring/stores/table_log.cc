@@ -20,15 +20,30 @@ bool writes_key(const Effect& /*effect*/, const EffectKey& key) noexcept {
   return key.is_written;
 }
 
+bool writes_any_key(const LogRequest& request) noexcept {
+  return request.kind != LogRequest::Kind::Read && is_script_command(request.command);
+}
+bool writes_any_key(const Effect& /*effect*/) noexcept {
+  return false;
+}
+
 template <typename Element>
 std::uint64_t new_record_bytes(const VersionTable& table, const Element& element) {
-  std::uint64_t bytes = 0;
+  // A script may write new keys that it has not declared, so none runs while the table is full.
+  std::uint64_t bytes = writes_any_key(element) ? VersionTable::cost_of(" ") : 0;
   for (const auto& key : element.keys) {
     if (writes_key(element, key) && !table.find(key_name(key))) {
       bytes += VersionTable::cost_of(key_name(key));
     }
   }
   return bytes;
+}
+
+/// The event loop runs between two rounds, and each round has at most one script.
+ScriptSetting setting_of_rounds(const NodeStoreOptions& options) {
+  ScriptSetting setting = ScriptSetting::of(options);
+  setting.shares_time = false;
+  return setting;
 }
 
 /// The room that a version table has for the new records of one operation.
@@ -104,6 +119,14 @@ class TableStore::Pipeline final : public Items {
   /// the work had not run and its keys had been evicted.
   template <typename Element>
   void undo(const LogWork& work) {
+    for (StepCursor<Element> at(work.steps); at.next();) {
+      // A script may have written any key, so no record can be trusted. The names of its keys lay
+      // in its reply, which is gone.
+      if (writes_any_key(at.element())) {
+        store_.must_drop_records_ = true;
+        replaced_.clear();
+      }
+    }
     for (; !replaced_.empty(); replaced_.pop_back()) {
       const auto& [key, entry] = replaced_.back();
       if (entry && store_.table_.find(key)) {
@@ -113,10 +136,6 @@ class TableStore::Pipeline final : public Items {
       }
     }
     for (StepCursor<Element> at(work.steps); at.next();) {
-      // A script may have written any key, so no record can be trusted.
-      const bool may_write_any =
-          !work.hard_state.empty() && is_script_command(at.element().command);
-      store_.must_drop_records_ = store_.must_drop_records_ || may_write_any;
       for (const auto& key : at.element().keys) {
         if (writes_key(at.element(), key) && store_.dialect_.can_store(key_name(key))) {
           store_.unsettled_keys_.emplace_back(key_name(key));
@@ -158,7 +177,7 @@ class TableStore::Pipeline final : public Items {
 };
 
 /// One execute() through the channel. It takes a further round for each CAS condition that depends
-/// on an earlier reply.
+/// on an earlier reply, and after each script.
 class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
  public:
   Rounds(TableStore& store, const LogWork& work, Refusals refusals, Done<LogExecuted> done)
@@ -167,7 +186,7 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
         done_(std::move(done)),
         pipeline_(store),
         execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals),
-                   ScriptSetting::of(store.context_.options)),
+                   setting_of_rounds(store.context_.options)),
         unsent_(work.steps),
         answered_(work.steps),
         has_unsent_(unsent_.next()) {}
@@ -198,6 +217,9 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
     sent_.clear();
     changing_.clear();
     for (; has_unsent_; has_unsent_ = unsent_.next()) {
+      if (!sent_.empty() && sent_.back().plan.change == CommandPlan::Change::Scripted) {
+        return;  // Whether the next script may run depends on how this one ends.
+      }
       const LogRequest& request = unsent_.element();
       const CommandPlan plan = execution_.plan(unsent_, pipeline_);
       if (plan.notes.may_change_item || plan.notes.may_create_item) {

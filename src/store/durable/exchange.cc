@@ -23,18 +23,17 @@ void run_watch(Exchange& exchange, Workspace& workspace) {
   exchange.reply = "+OK\r\n";
 }
 
-script::Caller begin_scripts(Exchange& exchange) {
+script::Caller begin_scripts(Exchange& exchange, script::TransactionBudget& budget) {
   Exchange::Scripts* const scripts = exchange.scripts.get();
   if (scripts == nullptr) {
     return {.version = exchange.version};
   }
   scripts->messages.clear();
-  scripts->has_stopped = false;
   return {.version = exchange.version,
           .rules = scripts->rules,
           .subscriptions = scripts->subscriptions.get(),
           .messages = &scripts->messages,
-          .has_stopped = &scripts->has_stopped};
+          .transaction = exchange.kind == Exchange::Kind::Transaction ? &budget : nullptr};
 }
 
 void run_commands(Exchange& exchange, Workspace& workspace) {
@@ -49,7 +48,8 @@ void run_commands(Exchange& exchange, Workspace& workspace) {
   if (is_transaction) {
     reply.array(exchange.command_count);
   }
-  const script::Caller caller = begin_scripts(exchange);
+  script::TransactionBudget budget;
+  const script::Caller caller = begin_scripts(exchange, budget);
   auto publication = exchange.publications.begin();
   bool is_refused = false;
   std::size_t at = 0;

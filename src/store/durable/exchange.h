@@ -42,9 +42,7 @@ struct Exchange {
   struct Scripts {
     std::string rules{};
     std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions{};
-    // run_exchange() replaces these.
-    std::string messages{};
-    bool has_stopped = false;
+    std::string messages{};  // run_exchange() replaces them.
   };
 
   call::Call* call = nullptr;  // It is null once the call has been answered.

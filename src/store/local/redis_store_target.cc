@@ -72,7 +72,7 @@ struct RedisStoreTarget::Scripts {
   script::Runner runner;
   std::string messages;
   std::string value;
-  bool* has_stopped = nullptr;  // It is set during a transaction.
+  script::TransactionBudget* transaction = nullptr;
 };
 
 RedisStoreTarget::RedisStoreTarget(store::Store& store, const base::MemoryBudget& budget,
@@ -118,7 +118,7 @@ void RedisStoreTarget::run_script(const call::Origin& origin,
       .rules = call::script_rules_of(origin),
       .subscriptions = hub_ == nullptr ? nullptr : hub_->shared_counts().get(),
       .messages = &scripts.messages,
-      .has_stopped = scripts.has_stopped};
+      .transaction = scripts.transaction};
   const std::size_t begin = text.size();
   {
     ScriptStorage storage(store_, commands_, now_ms, scripts.value);
@@ -206,14 +206,14 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
     if (has_changed) {
       reply.null_array();
     } else {
-      bool has_stopped = false;
-      scripts_->has_stopped = &has_stopped;
+      script::TransactionBudget script_budget;
+      scripts_->transaction = &script_budget;
       reply.array(block.commands.size());
       redis::for_each_request(block, [&](const redis::Request& request) {
         run(call.origin, request, now, reply);
         return true;
       });
-      scripts_->has_stopped = nullptr;
+      scripts_->transaction = nullptr;
     }
   }
   answer(call, reply);

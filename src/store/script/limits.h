@@ -24,9 +24,10 @@ inline constexpr base::Millis kCpuTimeMin{10};
 inline constexpr std::size_t kUndoBytesMax = std::size_t{256} << 20;
 inline constexpr std::size_t kMessageBytesMax = std::size_t{16} << 20;
 
-/// The limits of the scripts in one transaction would otherwise add up.
+/// The scripts that run in one piece of work share their time, which would otherwise add up.
 inline constexpr std::string_view kAfterStopError =
-    "ERR kvferry: the script has not run, because an earlier one of its transaction was stopped";
+    "ERR kvferry: the script has not run, because an earlier one of its transaction or batch was "
+    "stopped or has used up the time";
 
 /// Returns how much memory a script may take in a store whose items have up to `item_bytes_max`.
 /// The ceiling keeps all lengths in cjson below 2^31.

@@ -1,5 +1,6 @@
 #include "store/script/runner.h"
 
+#include <chrono>
 #include <fmt/format.h>
 #include <memory>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
+#include "store/script/cpu_time.h"
 #include "store/script/limits.h"
 #include "store/script/ring_form.h"
 
@@ -82,7 +84,7 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
   if (command.key_rule != redis::KeyRule::Script) {
     resp::ReplyWriter writer(caller.version, reply);
     manage_scripts(command, words, writer);
-  } else if (caller.has_stopped != nullptr && *caller.has_stopped) {
+  } else if (caller.transaction != nullptr && !draw_on(*caller.transaction)) {
     refuse(kAfterStopError, reply);
   } else if (caller.is_ring) {
     outcome = evaluate_for_ring(command, words, storage, reply);
@@ -92,13 +94,21 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
         {.storage = &storage, .subscriptions = caller.subscriptions, .messages = caller.messages},
         reply);
   }
-  if (caller.has_stopped != nullptr &&
+  if (caller.transaction != nullptr &&
       (outcome == Outcome::Stopped || outcome == Outcome::Flushed)) {
-    *caller.has_stopped = true;
+    caller.transaction->has_stopped = true;
   }
   execution_.end();
   interpreter_.tidy();
   return outcome;
+}
+
+bool Runner::draw_on(TransactionBudget& budget) {
+  const base::Nanos now = thread_cpu_time();
+  const base::Nanos start = budget.cpu_time_at_start.value_or(now);
+  budget.cpu_time_at_start = start;
+  time_limit_.cpu -= std::chrono::floor<base::Millis>(now - start);
+  return !budget.has_stopped && time_limit_.cpu.count() > 0;
 }
 
 void Runner::manage_scripts(const redis::Command& command, Words words, resp::ReplyWriter& reply) {

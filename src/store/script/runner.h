@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "core/acl/script_rules.h"
+#include "core/base/clock.h"
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "core/pubsub/subscription_counts.h"
@@ -25,6 +26,12 @@
 
 namespace kvferry::script {
 
+/// The scripts of one transaction share one time limit, and none runs after one was stopped.
+struct TransactionBudget {
+  std::optional<base::Nanos> cpu_time_at_start{};
+  bool has_stopped = false;
+};
+
 /// Who has sent a command.
 struct Caller {
   /// A script then has the form of ring_form.h, which replaces the other fields.
@@ -34,8 +41,7 @@ struct Caller {
   pubsub::SharedSubscriptionCounts* subscriptions = nullptr;
   /// Receives the script's messages, which the caller must publish; see messages.h.
   std::string* messages = nullptr;
-  /// The scripts of one transaction share this flag. Once it is set, no further one runs.
-  bool* has_stopped = nullptr;
+  TransactionBudget* transaction = nullptr;
 };
 
 class Runner {
@@ -59,6 +65,8 @@ class Runner {
   Outcome run(Words words, const Caller& caller, Storage& storage, std::string& reply);
 
  private:
+  /// Reduces the time limit to what `budget` has left, or returns false if that is nothing.
+  bool draw_on(TransactionBudget& budget);
   void manage_scripts(const redis::Command& command, Words words, resp::ReplyWriter& reply);
   Outcome evaluate(const redis::Command& command, Words words, const Caller& caller,
                    Execution::Terms terms, std::string& reply);

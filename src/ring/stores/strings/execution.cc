@@ -4,7 +4,6 @@
 
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
-#include "store/script/limits.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -20,10 +19,6 @@ bool needs_no_key(std::string_view text) {
          (command.key_rule == redis::KeyRule::None && !command.is_write());
 }
 
-std::string error_line(std::string_view text) {
-  return std::string("-").append(text).append("\r\n");
-}
-
 }  // namespace
 
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
@@ -36,19 +31,17 @@ StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_
 }
 
 CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
-  is_transaction_stopped_ = is_transaction_stopped_ && at.element().is_joined;
+  scripts_.is_transaction_stopped = scripts_.is_transaction_stopped && at.element().is_joined;
   if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
     return {.error = refusal->second};
   }
   const CommandPlan plan = plan_command(at.element(), items);
   if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
-    if (scripts_.has_earlier_member || is_transaction_stopped_) {
-      static const std::string kAfterStop = error_line(script::kAfterStopError);
-      static const std::string kEarlierRelease = error_line(script::kEarlierReleaseError);
-      return {.error = is_transaction_stopped_ ? kAfterStop : kEarlierRelease};
+    if (const std::string_view refusal = scripts_.admit(); !refusal.empty()) {
+      return {.error = refusal};
     }
     const bool is_read = at.element().kind == LogRequest::Kind::Read;
-    planner_.append_word(logged_script_terms(work_, scripts_, is_read));
+    planner_.append_word(scripts_.terms(work_, is_read));
   }
   return plan;
 }
@@ -144,8 +137,7 @@ void StringExecution::record_script(const Cursor& at, std::string_view report, I
   const Dialect& dialect = planner_.dialect();
   const auto [reply, is_stopped] = script::read_report(report, changes_);
   Encoder(result_.steps[at.step()].replies).put(reply);
-  is_transaction_stopped_ = is_stopped;
-  scripts_.has_stopped_one = scripts_.has_stopped_one || is_stopped;
+  scripts_.is_transaction_stopped = is_stopped;
   effect_.keys.resize(1);
   for (const auto& [key, item] : changes_) {
     if (!dialect.can_store(key)) {

@@ -64,8 +64,7 @@ class StringExecution {
 
   const LogWork work_;
   const Refusals refusals_;
-  ScriptSetting scripts_;
-  bool is_transaction_stopped_ = false;  // One of its scripts has reached a limit.
+  LoggedScripts scripts_;
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;

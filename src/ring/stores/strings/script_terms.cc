@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "ring/stores/resp_text.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/strings/peer_limit.h"
+#include "store/script/cpu_time.h"
 #include "store/script/limits.h"
 #include "store/script/ring_form.h"
 
@@ -22,12 +24,13 @@ namespace {
 /// 400 ms, the next leader would run the same script, and be replaced in turn.
 constexpr base::Millis kEngineScriptTimeMax{150};
 
-base::Millis time_max_for(const ScriptSetting& setting) {
-  if (!setting.runs_on_engine_thread) {
-    return {};
-  }
-  // The time of all scripts in one work adds up.
-  return setting.has_stopped_one ? script::kCpuTimeMin : kEngineScriptTimeMax;
+/// A work runs no further script when it has taken both times. The CPU time keeps a paused machine
+/// from refusing ordinary scripts.
+constexpr script::TimeLimit kEngineWorkLimit{.cpu = base::Millis(60), .elapsed = base::Millis(200)};
+constexpr script::TimeLimit kDiskWorkLimit{.cpu = base::Millis(750), .elapsed = base::Millis(750)};
+
+std::string error_line(std::string_view text) {
+  return std::string("-").append(text).append("\r\n");
 }
 
 }  // namespace
@@ -43,16 +46,38 @@ bool is_script_command(std::string_view command) noexcept {
       kNames, [command](std::string_view name) { return has_command_name(command, name); });
 }
 
-std::string logged_script_terms(const LogWork& work, const ScriptSetting& setting, bool is_read) {
+std::string_view LoggedScripts::admit() {
+  static const std::string kEarlierRelease = error_line(script::kEarlierReleaseError);
+  static const std::string kAfterStop = error_line(script::kAfterStopError);
+  if (setting_.has_earlier_member) {
+    return kEarlierRelease;
+  }
+  if (is_transaction_stopped) {
+    return kAfterStop;
+  }
+  const base::SteadyTime now = std::chrono::steady_clock::now();
+  if (!start_ || !setting_.shares_time) {
+    start_ = {.time = now, .cpu_time = script::thread_cpu_time()};
+  }
+  elapsed_ = std::chrono::floor<base::Millis>(now - start_->time);
+  const script::TimeLimit limit =
+      setting_.runs_on_engine_thread ? kEngineWorkLimit : kDiskWorkLimit;
+  const bool is_over =
+      elapsed_ > limit.elapsed && script::thread_cpu_time() - start_->cpu_time > limit.cpu;
+  return is_over ? kAfterStop : std::string_view();
+}
+
+std::string LoggedScripts::terms(const LogWork& work, bool is_read) const {
+  const base::Millis time_left = std::max(kEngineScriptTimeMax - elapsed_, script::kCpuTimeMin);
   const std::uint64_t limit = work.peer_item_bytes_max;
   return script::terms_word(
       {.is_logged = true,
        .is_read = is_read,
        .limits_keys = work.has_other_ranges,
-       .hash_tag = setting.hash_tag,
+       .hash_tag = setting_.hash_tag,
        .reserved_prefix = kDatabaseMark,
        .item_bytes_max = limit > kItemOverheadBytesMax ? limit - kItemOverheadBytesMax : limit,
-       .time_max = time_max_for(setting)});
+       .time_max = setting_.runs_on_engine_thread ? time_left : base::Millis()});
 }
 
 void append_unlogged_script(std::string& out, std::string_view command) {

@@ -1,11 +1,14 @@
 // What a node adds to a script before its embedded or durable store runs it.
 //
-// Threads: plain values and pure functions.
+// Threads: one at a time.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "core/base/clock.h"
 #include "ring/model/store.h"
 #include "ring/stores/node_store.h"
 
@@ -17,7 +20,8 @@ struct ScriptSetting {
   bool has_earlier_member = false;
 
   bool runs_on_engine_thread = true;
-  bool has_stopped_one = false;  // An earlier script of the same work has reached a limit.
+  /// The scripts of one work run without a pause, and therefore share their time.
+  bool shares_time = true;
 
   static ScriptSetting of(const NodeStoreOptions& options);
 };
@@ -25,8 +29,30 @@ struct ScriptSetting {
 /// Whether `command`, which may be any bytes, is EVAL, EVALSHA or a read-only form of them.
 bool is_script_command(std::string_view command) noexcept;
 
-/// Returns the last word of a script in `work` (store/script/ring_form.h).
-std::string logged_script_terms(const LogWork& work, const ScriptSetting& setting, bool is_read);
+/// Gives the scripts of one LogWork their terms.
+class LoggedScripts {
+ public:
+  explicit LoggedScripts(ScriptSetting setting) : setting_(std::move(setting)) {}
+
+  /// Call it just before a script would run. Returns the reply if it must not, and otherwise "".
+  std::string_view admit();
+  /// Returns the last word of the admitted script (store/script/ring_form.h).
+  std::string terms(const LogWork& work, bool is_read) const;
+
+  /// A script of the present transaction has reached a limit, so no further one runs.
+  bool is_transaction_stopped = false;
+
+ private:
+  struct Start {
+    base::SteadyTime time{};
+    base::Nanos cpu_time{};
+  };
+
+  ScriptSetting setting_;
+  std::optional<Start> start_;  // Of the first script.
+  base::Millis elapsed_{0};
+};
+
 /// Appends a script that runs outside a log. It may use only its declared keys, because the ring
 /// orders and copies no others.
 void append_unlogged_script(std::string& out, std::string_view command);

@@ -18,9 +18,6 @@ namespace kvferry::script {
 namespace {
 
 constexpr const char* kReadOnlyError = "Attempt to modify a readonly table";
-/// table.insert() and table.remove() cannot be stopped while they move elements. No real array is
-/// this long, but the length of a table with holes can be.
-constexpr std::int64_t kMovedElementsMax = std::int64_t{1} << 24;
 
 /// Replaces the function `name` in the table on top of the stack with `wrapper`, which may use
 /// call_original(). The wrapper shares the original's upvalue.
@@ -80,11 +77,15 @@ int read_raw(lua_State* lua) {
   return call_original(lua);
 }
 
-int write_raw(lua_State* lua) {
+void refuse_view(lua_State* lua) {
   if (look_behind_view(lua)) {
     lua_pushstring(lua, kReadOnlyError);
-    return lua_error(lua);
+    lua_error(lua);
   }
+}
+
+int write_raw(lua_State* lua) {
+  refuse_view(lua);
   return call_original(lua);
 }
 
@@ -215,26 +216,45 @@ void adapt_base(lua_State* lua) {
 
 // Tables, strings and bits
 
-void check_moves(lua_State* lua) {
+/// One move can rehash the table, and Lua's own loops cannot be stopped between two of them.
+void move_element(lua_State* lua, int from, int to) {
+  Sandbox::current().check();
+  lua_rawgeti(lua, 1, from);
+  lua_rawseti(lua, 1, to);
+}
+
+int check_length(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
-  const std::int64_t position = static_cast<int>(luaL_checkinteger(lua, 2));
-  if (static_cast<std::int64_t>(lua_objlen(lua, 1)) - position > kMovedElementsMax) {
-    Sandbox::current().stop(Ending::OutOfTime);
-  }
+  return static_cast<int>(std::min<std::size_t>(lua_objlen(lua, 1), INT_MAX - 1));
 }
 
 int insert_checked(lua_State* lua) {
-  if (lua_gettop(lua) == 3) {
-    check_moves(lua);
+  if (lua_gettop(lua) != 3) {
+    return write_raw(lua);
   }
-  return write_raw(lua);
+  refuse_view(lua);
+  const int length = check_length(lua);
+  const int position = static_cast<int>(luaL_checkinteger(lua, 2));
+  for (int to = length + 1; to > position; --to) {
+    move_element(lua, to - 1, to);
+  }
+  lua_rawseti(lua, 1, position);
+  return 0;
 }
 
 int remove_checked(lua_State* lua) {
-  if (lua_tointeger(lua, 2) > 0) {
-    check_moves(lua);
+  const int length = check_length(lua);
+  const int position = static_cast<int>(luaL_optinteger(lua, 2, length));
+  if (position < 1 || position > length) {
+    return 0;
   }
-  return call_original(lua);
+  lua_rawgeti(lua, 1, position);
+  for (int to = position; to < length; ++to) {
+    move_element(lua, to + 1, to);
+  }
+  lua_pushnil(lua);
+  lua_rawseti(lua, 1, length);
+  return 1;
 }
 
 /// Always gives Lua a function to compare with, because the hook runs at each call of one.
@@ -252,7 +272,7 @@ int sort_checked(lua_State* lua) {
 
 void adapt_table(lua_State* lua) {
   wrap(lua, "insert", &insert_checked);
-  wrap(lua, "remove", &remove_checked);
+  set_function(lua, "remove", &remove_checked);
   wrap(lua, "sort", &sort_checked);
 }
 

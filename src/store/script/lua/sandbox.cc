@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "store/script/cpu_time.h"
 #include "store/script/limits.h"
 
 namespace kvferry::script {
@@ -26,12 +27,6 @@ constexpr std::size_t kCodePieceBytes = 1024;
 Sandbox*& running_sandbox() noexcept {
   static thread_local Sandbox* sandbox = nullptr;
   return sandbox;
-}
-
-base::Nanos time_on(clockid_t clock) noexcept {
-  timespec time{};
-  clock_gettime(clock, &time);
-  return base::Seconds(time.tv_sec) + base::Nanos(time.tv_nsec);
 }
 
 }  // namespace
@@ -98,7 +93,7 @@ bool Sandbox::is_late(base::Nanos now) noexcept {
   if (now - began_at_ < kUnmeasuredTime) {
     return false;
   }
-  const base::Nanos cpu_time = time_on(CLOCK_THREAD_CPUTIME_ID);
+  const base::Nanos cpu_time = thread_cpu_time();
   if (!cpu_time_at_start_) {
     cpu_time_at_start_ = cpu_time;
   }

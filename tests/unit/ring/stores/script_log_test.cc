@@ -105,6 +105,20 @@ TEST_P(StoreScriptLog, HasNoEffectUnlessAKeyHasChangedOrWasDeleted) {
   EXPECT_THAT(leader.effects, HasSubstr("evicted"));
 }
 
+TEST_P(StoreScriptLog, RunsNoScriptOfATransactionAfterAStoppedOne) {
+  Node leader(GetParam());
+  const std::string stopped = script_of("return string.rep('x', 1e9)");
+  const std::string write = script_of("return redis.call('incr', KEYS[1])");
+  std::string bytes = encode(LogRequest{LogRequest::Kind::Update, {"{a}1"}, stopped});
+  for (const bool is_joined : {true, false}) {
+    bytes += encode(LogRequest{LogRequest::Kind::Update, {"{a}1"}, write, is_joined});
+  }
+  const LogExecuted executed = leader.run<LogExecuted>(
+      [&](auto done) { leader.store->execute(leader.work_of(bytes), std::move(done)); });
+  EXPECT_THAT(executed.steps.at(0).replies, HasSubstr("has not run"));
+  EXPECT_EQ(leader.load("{a}1").item.value.bytes, "1");
+}
+
 TEST_P(StoreScriptLog, DoesNotKnowTheDigestOfAMalformedScript) {
   const std::string caller = script::caller_word({.has_sent_digest = true});
   EXPECT_THAT(Node(GetParam()).lead(script_of("return (", caller)), HasSubstr("NOSCRIPT"));

@@ -173,6 +173,13 @@ TEST(StoreScriptLua, MatchesPatternsAsLua51) {
             "a||b|");
 }
 
+TEST(StoreScriptLua, InsertsAndRemovesElements) {
+  EXPECT_EQ(Rig().text("local t = {1, 2} table.insert(t, 1, 'a') table.insert(t, 'z') "
+                       "return table.remove(t, 2) .. table.remove(t) .. table.concat(t) .. "
+                       "select('#', table.remove(t, 9))"),
+            "1za20");
+}
+
 TEST(StoreScriptLua, AnswersArgumentsThatOverflowInLuasLibraries) {
   Rig rig;
   EXPECT_EQ(rig.text("return bit.tohex(65535, -2147483648)"), "0000FFFF");
@@ -223,6 +230,7 @@ INSTANTIATE_TEST_SUITE_P(
         "local a = ('\\0'):rep(4e6) local b = a .. 'x' while a < b do end",
         "local s, t = ('\\0'):rep(1e6), {} for i = 1, 1e5 do t[i] = s end table.sort(t)",
         "table.insert({}, -2147483000, 1)",
+        "local t = {} for i = 1, 4095 do t['k' .. i] = 1 end table.insert(t, -1e7, 1)",
         "loadstring(('do local function f(a) return ' .. ('a and '):rep(6e4) .. 'a end end "
         "'):rep(9))",
         "while true do pcall(string.rep, 'x', 1e9) end",

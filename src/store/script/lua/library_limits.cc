@@ -1,6 +1,8 @@
-// The build makes cjson call these functions in place of their namesakes. One call of cjson could
-// otherwise take any time and memory, as for a table that contains another one twice at each level.
+// The build makes cjson and Lua call these functions in place of their namesakes. One call of cjson
+// could otherwise take any time and memory, as for a table that contains another one twice at each
+// level. Lua compares two strings with one call of strcoll() for each zero byte.
 #include <cstddef>
+#include <cstring>
 
 #include "store/script/lua/api.h"
 #include "store/script/lua/sandbox.h"
@@ -29,6 +31,11 @@ int kvf_json_next(lua_State* lua, int index) {
 void kvf_json_pushlstring(lua_State* lua, const char* bytes, std::size_t size) {
   Sandbox::current().tick();
   lua_pushlstring(lua, bytes, size);
+}
+
+int kvf_lua_strcoll(const char* left, const char* right) {
+  Sandbox::current().tick();
+  return std::strcoll(left, right);
 }
 
 }  // extern "C"
