@@ -20,6 +20,7 @@ Program* Interpreter::find(std::string_view /*body*/) {
   return nullptr;
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the other implementation keeps `body`
 Program* Interpreter::compile(std::shared_ptr<const std::string> /*body*/, TimeLimit /*time_limit*/,
                               std::string& error) {
   error = "ERR kvferry: this program was built without Lua 5.1, so its stores run no scripts; ";
