@@ -23,7 +23,7 @@ void run_watch(Exchange& exchange, Workspace& workspace) {
   exchange.reply = "+OK\r\n";
 }
 
-script::Caller begin_scripts(Exchange& exchange) {
+script::Caller begin_scripts(Exchange& exchange, script::TransactionBudget& budget) {
   Exchange::Scripts* const scripts = exchange.scripts.get();
   if (scripts == nullptr) {
     return {.version = exchange.version};
@@ -32,7 +32,8 @@ script::Caller begin_scripts(Exchange& exchange) {
   return {.version = exchange.version,
           .rules = scripts->rules,
           .subscriptions = scripts->subscriptions.get(),
-          .messages = &scripts->messages};
+          .messages = &scripts->messages,
+          .transaction = exchange.kind == Exchange::Kind::Transaction ? &budget : nullptr};
 }
 
 void run_commands(Exchange& exchange, Workspace& workspace) {
@@ -47,7 +48,8 @@ void run_commands(Exchange& exchange, Workspace& workspace) {
   if (is_transaction) {
     reply.array(exchange.command_count);
   }
-  const script::Caller caller = begin_scripts(exchange);
+  script::TransactionBudget budget;
+  const script::Caller caller = begin_scripts(exchange, budget);
   auto publication = exchange.publications.begin();
   bool is_refused = false;
   std::size_t at = 0;

@@ -31,17 +31,17 @@ StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_
 }
 
 CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
+  scripts_.is_transaction_stopped = scripts_.is_transaction_stopped && at.element().is_joined;
   if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
     return {.error = refusal->second};
   }
   const CommandPlan plan = plan_command(at.element(), items);
   if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
-    if (scripts_.has_earlier_member) {
-      static const std::string kRefusal = "-" + std::string(script::kEarlierReleaseError) + "\r\n";
-      return {.error = kRefusal};
+    if (const std::string_view refusal = scripts_.admit(); !refusal.empty()) {
+      return {.error = refusal};
     }
     const bool is_read = at.element().kind == LogRequest::Kind::Read;
-    planner_.append_word(logged_script_terms(work_, scripts_, is_read));
+    planner_.append_word(scripts_.terms(work_, is_read));
   }
   return plan;
 }
@@ -135,7 +135,9 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
 /// Each changed key gets one effect, which has its final value.
 void StringExecution::record_script(const Cursor& at, std::string_view report, Items& items) {
   const Dialect& dialect = planner_.dialect();
-  Encoder(result_.steps[at.step()].replies).put(script::read_report(report, changes_));
+  const auto [reply, is_stopped] = script::read_report(report, changes_);
+  Encoder(result_.steps[at.step()].replies).put(reply);
+  scripts_.is_transaction_stopped = is_stopped;
   effect_.keys.resize(1);
   for (const auto& [key, item] : changes_) {
     if (!dialect.can_store(key)) {

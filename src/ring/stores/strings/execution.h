@@ -64,7 +64,7 @@ class StringExecution {
 
   const LogWork work_;
   const Refusals refusals_;
-  const ScriptSetting scripts_;
+  LoggedScripts scripts_;
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;

@@ -2,18 +2,38 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <vector>
 
+#include "core/base/clock.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/strings/peer_limit.h"
+#include "store/script/cpu_time.h"
+#include "store/script/limits.h"
 #include "store/script/ring_form.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// The engine sends no heartbeats while its thread runs a script. After the election timeout of
+/// 400 ms, the next leader would run the same script, and be replaced in turn.
+constexpr base::Millis kEngineScriptTimeMax{150};
+
+/// A work runs no further script when it has taken both times. The CPU time keeps a paused machine
+/// from refusing ordinary scripts.
+constexpr script::TimeLimit kEngineWorkLimit{.cpu = base::Millis(60), .elapsed = base::Millis(200)};
+constexpr script::TimeLimit kDiskWorkLimit{.cpu = base::Millis(750), .elapsed = base::Millis(750)};
+
+std::string error_line(std::string_view text) {
+  return std::string("-").append(text).append("\r\n");
+}
+
+}  // namespace
 
 ScriptSetting ScriptSetting::of(const NodeStoreOptions& options) {
   return {.hash_tag = options.hash_tag,
@@ -26,15 +46,38 @@ bool is_script_command(std::string_view command) noexcept {
       kNames, [command](std::string_view name) { return has_command_name(command, name); });
 }
 
-std::string logged_script_terms(const LogWork& work, const ScriptSetting& setting, bool is_read) {
+std::string_view LoggedScripts::admit() {
+  static const std::string kEarlierRelease = error_line(script::kEarlierReleaseError);
+  static const std::string kAfterStop = error_line(script::kAfterStopError);
+  if (setting_.has_earlier_member) {
+    return kEarlierRelease;
+  }
+  if (is_transaction_stopped) {
+    return kAfterStop;
+  }
+  const base::SteadyTime now = std::chrono::steady_clock::now();
+  if (!start_ || !setting_.shares_time) {
+    start_ = {.time = now, .cpu_time = script::thread_cpu_time()};
+  }
+  elapsed_ = std::chrono::floor<base::Millis>(now - start_->time);
+  const script::TimeLimit limit =
+      setting_.runs_on_engine_thread ? kEngineWorkLimit : kDiskWorkLimit;
+  const bool is_over =
+      elapsed_ > limit.elapsed && script::thread_cpu_time() - start_->cpu_time > limit.cpu;
+  return is_over ? kAfterStop : std::string_view();
+}
+
+std::string LoggedScripts::terms(const LogWork& work, bool is_read) const {
+  const base::Millis time_left = std::max(kEngineScriptTimeMax - elapsed_, script::kCpuTimeMin);
   const std::uint64_t limit = work.peer_item_bytes_max;
   return script::terms_word(
       {.is_logged = true,
        .is_read = is_read,
        .limits_keys = work.has_other_ranges,
-       .hash_tag = setting.hash_tag,
+       .hash_tag = setting_.hash_tag,
        .reserved_prefix = kDatabaseMark,
-       .item_bytes_max = limit > kItemOverheadBytesMax ? limit - kItemOverheadBytesMax : limit});
+       .item_bytes_max = limit > kItemOverheadBytesMax ? limit - kItemOverheadBytesMax : limit,
+       .time_max = setting_.runs_on_engine_thread ? time_left : base::Millis()});
 }
 
 void append_unlogged_script(std::string& out, std::string_view command) {
@@ -43,7 +86,8 @@ void append_unlogged_script(std::string& out, std::string_view command) {
     out += command;  // The store reports that it is malformed.
     return;
   }
-  const std::string terms = script::terms_word({.reserved_prefix = kDatabaseMark});
+  const std::string terms =
+      script::terms_word({.reserved_prefix = kDatabaseMark, .time_max = kEngineScriptTimeMax});
   words.emplace_back(terms);
   resp::append_request(words, out);
 }
