@@ -140,8 +140,10 @@ void ScriptGuard::send_script(call::Target& store, call::Call& call,
                               const redis::Request& request) {
   WrappedScriptPtr script = recorder_.append_unlogged(bytes_, request.command, request.args,
                                                       request.database, Wrapper::Guard);
-  if (script == nullptr && is_call_by_digest(request.command) &&
-      recorder_.catalog().is_converting) {
+  // A member without convergence, or of an earlier release, forwards a digest without its script.
+  const bool may_be_forwarded =
+      recorder_.catalog().is_converting || recorder_.catalog().has_earlier_member;
+  if (script == nullptr && is_call_by_digest(request.command) && may_be_forwarded) {
     bytes_.clear();
     store.send(call, request);  // The other replicas run this call, so NOSCRIPT would split them.
     return;
