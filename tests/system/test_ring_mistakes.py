@@ -418,7 +418,7 @@ def test_a_server_that_has_evicted_is_refilled_once_its_policy_is_corrected(tmp_
             wait_healthy(ring, ring.nodes)
             # The order of evictions is random, so the test removes one key itself.
             assert store.value("DEL", "key:1") == 1
-            assert store.value("SET", "ballast", "b" * 4000000) == b"OK"
+            assert store.value("SETRANGE", "ballast", 4000000, "b") == 4000001
             used = int(re.search(rb"used_memory:(\d+)", store.value("INFO", "memory"))[1])
             assert store.value("CONFIG", "SET", "maxmemory", used - 500000) == b"OK"
             ring.wait(lambda: b"evicted_keys:0" not in store.value("INFO", "stats"), "the server evicts")

@@ -39,7 +39,7 @@ def test_a_node_that_has_missed_a_flush_follows_it_once_its_server_allows_that(t
         assert ring.contents(last) == {}
 
 
-def test_a_node_recovers_once_its_memcached_lists_its_keys(tmp_path):
+def test_a_node_recovers_once_its_memcached_lists_its_keys(tmp_path, cleanup):
     with ConvergingRing(tmp_path, engine_in_turn(1), kind="memcached", store=lambda _: Memcached(tmp_path, "-X")) as ring:
         first, _, last = ring.wait_serving().nodes
         values = ring.fill(first, 3)
@@ -49,5 +49,6 @@ def test_a_node_recovers_once_its_memcached_lists_its_keys(tmp_path):
         wait_advice(ring, last, "restart it without -X")
         last.store.kill()
         last.store = Memcached(tmp_path, port=last.store.port)
+        cleanup.add(last.store.stop)
         wait_healthy(ring)
         ring.wait_stored(values)

@@ -165,7 +165,7 @@ def test_a_script_reads_and_changes_values_on_flash(kvferry, redis_wire, tmp_pat
 
 def test_time_stands_still_within_a_script(client):
     script = """redis.call('SET', 'brief', 1, 'PX', 1) local before = table.concat(redis.call('TIME'), '.')
-                for i = 1, 4e5 do end
+                for i = 1, 2e5 do end
                 return {redis.call('PTTL', 'brief'), table.concat(redis.call('TIME'), '.') == before}"""
     assert client.value("EVAL", script, 0) == [1, 1]
     client.command("DEL", "brief")

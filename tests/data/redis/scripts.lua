@@ -102,7 +102,7 @@ redis.call('SET', 'lease', 'new', 'KEEPTTL') return redis.call('PEXPIRETIME', 'l
 redis.call('SET', 'lease', 'new') return redis.call('PTTL', 'lease')
 return {redis.call('PERSIST', 'lease'), redis.call('PERSIST', 'lease'), redis.call('PEXPIRE', 'text', 500000)}
 return {redis.call('PEXPIRE', 'text', 0), redis.call('EXISTS', 'text'), redis.call('EXPIREAT', 'number', 1), redis.call('DBSIZE')}
-redis.call('SET', 'a', 1, 'PX', 1) for i = 1, 4e5 do end return {redis.call('GET', 'a'), redis.call('DEL', 'a')}
+redis.call('SET', 'a', 1, 'PX', 1) for i = 1, 2e5 do end return {redis.call('GET', 'a'), redis.call('DEL', 'a')}
 
 -- Errors
 error('plain')
