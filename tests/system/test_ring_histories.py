@@ -132,6 +132,8 @@ def test_a_choice_discards_the_function_libraries_of_a_drill(tmp_path):
         first, second, wrong = ring.nodes
         ring.wait_healthy()
         load_library(ring, first, "shared", "production")
+        ring.write(first, b"open")
+        ring.wait_value(b"open")
         ring.shut_down(*ring.nodes)
         ring.snapshot("production", first, second)
 

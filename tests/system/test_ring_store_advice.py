@@ -28,9 +28,13 @@ def test_a_node_that_has_missed_a_flush_follows_it_once_its_server_allows_that(t
     with ConvergingRing(tmp_path, engine_in_turn(0)) as ring:
         first, _, last = ring.wait_serving().nodes
         ring.wait_stored(ring.fill(first, 3))
-        ring.terminate(last)
+        with last.store.client() as store:
+            assert store.value("SAVE") == b"OK"
         with ring.strings(first) as client:
             ring.wait(client.flush, "the ring is flushed")
+        wait_healthy(ring)
+        ring.terminate(last)
+        last.store.restart()  # It loads the keys from before the flush.
         permit(last, "-flushdb")
         ring.start(last)
         wait_advice(ring, last, "allow FLUSHDB")

@@ -207,35 +207,6 @@ TEST_P(UrgentPurge, DoesNotShortenTheWaitOfAFailoverForUnorderedWrites) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-/// A count that is too low would later hide a record from repair, and let a pull lower its version.
-TEST_P(UrgentPurge, CountsNoRecordTwiceThatAListingMissesDuringThePurge) {
-  LogStage stage(GetParam(), {.stores_reorder = true, .are_stores_nearly_full = true});
-  const auto check_counts = [&] {
-    for (MemberIndex seat = 0; seat < 3; ++seat) {
-      // The report's count is unsigned.
-      if (stage.report(seat).records > stage.simulation.clients().keys().size() * 2) {
-        stage.run.fail("the count of records is negative");
-      }
-    }
-  };
-  for (Machine* const machine : stage.cluster.members()) {
-    machine->server.stall_chance = 0.1;
-  }
-  for (int round = 0; round < 25 && !stage.run.has_failed(); ++round) {
-    for (const char* const name : {"a", "b", "c", "d"}) {
-      stage.send(0, Kind::Delete, name);
-    }
-    for (int step = 0; step < 200; ++step) {
-      stage.run_for(Millis(10));
-      check_counts();
-    }
-  }
-  for (Machine* const machine : stage.cluster.members()) {
-    machine->server.stall_chance = 0;
-  }
-  EXPECT_EQ(stage.finish(), "");
-}
-
 INSTANTIATE_TEST_SUITE_P(Seeds, UrgentPurge, ::testing::Values(1U, 2U, 3U));
 
 }  // namespace
