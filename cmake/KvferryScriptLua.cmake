@@ -31,9 +31,10 @@ block()
   execute_process(COMMAND "${CMAKE_OBJCOPY}" ${limited} "${KVFERRY_CJSON_ARCHIVE}" cjson.a ${options})
 
   set(wanted base table string math cjson bit)
-  list(TRANSFORM wanted PREPEND --undefined=luaopen_)
-  execute_process(COMMAND "${CMAKE_LINKER}" -r ${wanted} -o joined.o cjson.a "${KVFERRY_BITOP_ARCHIVE}" "${KVFERRY_LUA51_ARCHIVE}"
-    ${options})
+  list(TRANSFORM wanted PREPEND -Wl,--undefined=luaopen_)
+  # The compiler names the target, which LLVM's linker cannot derive from archives alone.
+  execute_process(COMMAND "${CMAKE_CXX_COMPILER}" -r -nostdlib ${wanted} -o joined.o cjson.a "${KVFERRY_BITOP_ARCHIVE}"
+    "${KVFERRY_LUA51_ARCHIVE}" ${options})
 
   execute_process(COMMAND "${CMAKE_NM}" --extern-only --defined-only joined.o OUTPUT_VARIABLE table ${options})
   string(REGEX REPLACE "[^\n]* ([^ \n]+)\n" "\\1 kvf51_\\1\n" pairs "${table}")

@@ -73,7 +73,7 @@ void check_scripts(std::string_view bytes) {
   std::vector<Record> records;
   require(!read_pending(bytes, records) || records.size() <= bytes.size());
   ScriptReport report;
-  require(!report.read(bytes, {}) || !report.client_reply().empty());
+  require(!report.read(bytes) || !report.client_reply().empty());
 }
 
 template <typename Layer>
