@@ -137,6 +137,22 @@ def test_a_script_breaks_the_watch_of_a_key_that_it_has_not_declared(store, clie
     assert pipeline(client, [["MULTI"], ["INCR", "watched"], ["EXEC"]])[-1] is None
 
 
+@pytest.mark.parametrize("value, calls", [
+    (None, [["SET", "passing", 1], ["DEL", "passing"]]),
+    (None, [["APPEND", "passing", 1], ["GETDEL", "passing"]]),
+    (None, [["INCR", "passing"], ["PEXPIRE", "passing", -1]]),
+    (b"1", [["SET", "passing", 1]]),
+    (b"1", [["INCR", "passing"], ["DECR", "passing"]])])
+def test_a_script_breaks_the_watch_of_a_key_that_ends_as_it_began(store, client, value, calls):
+    client.command(*(["SET", "passing", value] if value else ["DEL", "passing"]))
+    script = " ".join("redis.call(%s)" % ", ".join(map(repr, words)) for words in calls)
+    with store.client(1) as other:
+        assert client.value("WATCH", "passing") == b"OK"
+        assert other.value("EVAL", script, 1, "passing") is None
+    assert pipeline(client, [["MULTI"], ["INCR", "passing"], ["EXEC"]])[-1] is None
+    assert client.value("GET", "passing") == value
+
+
 def test_a_message_of_a_script_arrives_once_unless_the_script_is_stopped(store, client):
     with store.client(1) as subscriber:
         assert subscriber.value("SUBSCRIBE", "news") == [b"subscribe", b"news", 1]

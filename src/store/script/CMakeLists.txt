@@ -9,3 +9,9 @@ kvferry_library(script
   EXCLUDE ${unused}
   DEPS base resp redis_commands acl call pubsub
   LIBS ${interpreter})
+
+# Nothing links this. It keeps the interpreter of other builds compiling.
+if(KVFERRY_HAS_SCRIPTS AND KVFERRY_TESTS)
+  add_library(kvf_script_without_lua OBJECT no_interpreter.cc)
+  target_link_libraries(kvf_script_without_lua PRIVATE kvf_script)
+endif()

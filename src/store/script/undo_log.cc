@@ -47,6 +47,9 @@ UndoLog::Saved* UndoLog::find(std::string_view key) {
 bool UndoLog::save(std::string_view key, bool deletes, Storage& storage) {
   if (Saved* const saved = find(key)) {
     saved->is_deleted = saved->is_deleted || deletes;
+    if (!saved->item && !saved->was_created) {
+      saved->was_created = storage.find(key).has_value();
+    }
     return true;
   }
   std::optional<Item> item = storage.find(key);

@@ -28,12 +28,17 @@ class UndoLog {
   void clear();
 
   /// Calls `use(key, item)` with the present item of each key that has changed. The deletion of a
-  /// missing key counts too, because a cache may have evicted a key that other replicas have.
+  /// missing key counts too, because a cache may have evicted a key that other replicas have. A
+  /// key that was created and removed again gets two calls, because WATCH must tell it from that.
   template <typename Use>
   void for_each_change(Storage& storage, Use use) const {
     for (const Saved& saved : saved_) {
       const std::optional<Item> item = storage.find(key_of(saved));
-      if (item != item_of(saved) || (saved.is_deleted && !item)) {
+      const bool has_come_and_gone = saved.was_created && !item;
+      if (has_come_and_gone) {
+        use(key_of(saved), std::optional(Item{}));
+      }
+      if (has_come_and_gone || item != item_of(saved) || (saved.is_deleted && !item)) {
         use(key_of(saved), item);
       }
     }
@@ -47,6 +52,7 @@ class UndoLog {
     std::size_t growth_bytes = 0;
     std::optional<Item> item{};  // Without its value.
     bool is_deleted = false;
+    bool was_created = false;  // It was missing at first, but present before a later write.
   };
 
   std::string_view key_of(const Saved& saved) const;
