@@ -35,7 +35,7 @@ inline constexpr std::size_t kBacklogBytesMax = std::size_t{64} << 20;
 /// This node's store, and the protocol that it and the ring speak.
 struct OwnStore {
   call::Target& target;
-  StoreProtocol protocol;
+  StoreProtocol protocol{};
   call::Target& embedded;      // The process's embedded store, which may be `target` too.
   bool holds_strings = false;  // `target` is an embedded or a durable store.
 };
@@ -44,7 +44,7 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
  public:
   /// The store must outlive this object, or be replaced by set_store().
   explicit OwnStoreTarget(const OwnStore& store);
-  ~OwnStoreTarget();
+  ~OwnStoreTarget() override;
 
   /// Passes all scripts through a ScriptGuard. The arguments must outlive the requests.
   void guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog);

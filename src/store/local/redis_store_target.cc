@@ -123,11 +123,12 @@ void RedisStoreTarget::run_script(const call::Origin& origin,
   {
     ScriptStorage storage(store_, commands_, now_ms, scripts.value);
     storage.hold(script::Runner::declared_keys(args));
-    if (scripts.runner.run(args, caller, storage, text) == Outcome::Interrupted) {
+    Outcome outcome = scripts.runner.run(args, caller, storage, text);
+    if (outcome == Outcome::Interrupted) {
       storage.hold_all();
-      const Outcome outcome = scripts.runner.run(args, caller, storage, text);
-      KVF_CHECK(outcome != Outcome::Interrupted);
+      outcome = scripts.runner.run(args, caller, storage, text);
     }
+    KVF_CHECK(outcome != Outcome::Interrupted);
   }
   if (begin != 0 && begin > reply_bytes_max()) [[unlikely]] {
     text.resize(begin);

@@ -9,7 +9,7 @@ namespace kvferry::script {
 
 inline base::Nanos time_on(clockid_t clock) noexcept {
   timespec time{};
-  clock_gettime(clock, &time);
+  static_cast<void>(clock_gettime(clock, &time));  // It fails only for an unknown clock.
   return base::Seconds(time.tv_sec) + base::Nanos(time.tv_nsec);
 }
 

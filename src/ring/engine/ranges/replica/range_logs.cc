@@ -127,15 +127,18 @@ void RangeLogs::step() {
   follow_changes();
   std::vector<RangeStatus> statuses;
   std::map<std::uint64_t, NodeId> rivals;
+  const auto note_rival = [&rivals](const LogRange& range, NodeId rival) {
+    if (rival != 0) {
+      rivals[range.shape] = rival;
+    }
+  };
   if (has_logs() && node_.state.is_ready()) {
     resume_replicas();
     answer_surveys();
     start_replicas();
     for (const LogRange& range : layout()->ranges) {
       if (!range.range->is_own) {
-        if (const NodeId rival = find_rival_successor(range)) {
-          rivals[range.shape] = rival;
-        }
+        note_rival(range, find_rival_successor(range));
         continue;
       }
       const NodeId refused = join_announced(range);
@@ -144,9 +147,7 @@ void RangeLogs::step() {
             node_, for_founders_, layout(), range, std::bind_front(&RangeLogs::join_founded, this));
       }
       statuses.push_back(compose_status(range));
-      if (const NodeId rival = refused != 0 ? refused : find_rival(range, statuses.back())) {
-        rivals[range.shape] = rival;
-      }
+      note_rival(range, refused != 0 ? refused : find_rival(range, statuses.back()));
     }
     save();
   }
