@@ -19,11 +19,12 @@ std::string lost_voters_text(const Node& node, const LogRange& range,
   }
   const std::string problem = fmt::format("the range {} has no majority without {}",
                                           name_of(range.range->places), fmt::join(lost, " and "));
-  // Each of two replicas has every acknowledged write.
+  // Each of two replicas has every acknowledged write. But the other one gives the same advice if
+  // it is only cut off, and following it on both sides would make two rings.
   if (range.voters.size() == 2 && lost.size() == 1) {
     return problem +
-           "; bring it back, replace it with `kvferry ring add`, or take it out with `kvferry ring "
-           "remove --force`";
+           "; bring it back, or make sure that it is stopped and not just cut off, and then "
+           "replace it with `kvferry ring add` or take it out with `kvferry ring remove --force`";
   }
   return problem +
          "; bring them back, or if they are lost for good, replace each with `kvferry ring add "

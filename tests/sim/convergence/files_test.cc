@@ -145,6 +145,15 @@ TEST_P(Files, ASurvivorIsToldToRemoveOrReplaceByForce) {
   }
 }
 
+TEST_P(Files, EachOfTwoRacksIsToldToStopTheOtherBeforeReplacingIt) {
+  MemberStage stage(GetParam(), 2);
+  stage.set_cut(stage.node(0), stage.node(1), true);
+  stage.run_for(Seconds(3));
+  for (const MemberIndex seat : {0U, 1U}) {
+    EXPECT_THAT(stage.report(seat).blocked_by, HasSubstr("stopped and not just cut off"));
+  }
+}
+
 TEST_P(Files, TheFirstSurvivorThatIsForcedNamesTheSecond) {
   MemberStage stage(GetParam());
   lose(stage, 2);
