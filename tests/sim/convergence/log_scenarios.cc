@@ -40,6 +40,26 @@ void depose_leader(LogStage& stage) {
 
 }  // namespace
 
+std::string run_rival_candidates(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  const log::Term term = term_of(stage);
+  stage.cut(1, 2);
+  stage.drops = [](const Sent& sent) { return sent.is<log::Append>(); };
+  stage.run_for(Millis(5));
+  const auto count_wins = [&stage] {
+    return stage.report(1).counters.elections_won + stage.report(2).counters.elections_won;
+  };
+  const std::uint64_t wins = count_wins();
+  stage.forge(0, 1, log::LeaderTransfer{term});
+  stage.forge(0, 2, log::LeaderTransfer{term});
+  stage.run_for(kExchangeTime);
+  if (count_wins() != wins + 1) {
+    stage.run.fail("the term does not have exactly one leader");
+    return stage.run.violation();
+  }
+  return stage.finish();
+}
+
 std::string run_replaced_majority(std::uint64_t seed, Safeguard removed) {
   LogStage stage(seed, patient_layout(removed));
   stage.drops = has_entries;
@@ -199,6 +219,34 @@ std::string run_unordered_overwrite(std::uint64_t seed, Safeguard removed) {
   stage.hook = [](Transmission& message) { message.is_dropped = message.type == MessageType::Put; };
   stage.ask(kRemote, Kind::Set);
   stage.ask(kRemote, Kind::Append);
+  return stage.finish();
+}
+
+std::string run_change_between_pieces(std::uint64_t seed, Safeguard removed) {
+  constexpr int kElements = 6;
+  Layout layout = patient_layout(removed);
+  layout.piece_bytes = 8;
+  LogStage stage(seed, layout);
+  const auto replace_value = [&stage] {
+    stage.ask(0, Kind::Set);
+    for (int count = 1; count < kElements; ++count) {
+      stage.ask(0, Kind::Append);
+    }
+  };
+  replace_value();
+  stage.ask(0, Kind::Delete, "d");
+  // The first request gets the first piece, and the later ones travel until the value has changed.
+  int fetches = 0;
+  stage.hook = [&fetches](Transmission& message) {
+    if (message.type == MessageType::Fetch && !message.is_reply && ++fetches > 1) {
+      message.delay = kExchangeTime;
+    }
+  };
+  stage.cluster.restart_store(stage.node(2), {});
+  stage.await("the request for a second piece", [&fetches] { return fetches > 1; });
+  replace_value();
+  stage.hook = {};
+  stage.run_for(2 * kExchangeTime);
   return stage.finish();
 }
 

@@ -8,6 +8,8 @@
 
 namespace kvferry::convergence::sim {
 
+/// Two candidates of one term ask the same voter.
+std::string run_rival_candidates(std::uint64_t seed, Safeguard removed);
 /// A leader brings an entry of an earlier term to a majority, and a rival still replaces it.
 std::string run_replaced_majority(std::uint64_t seed, Safeguard removed);
 /// A leader that does not know of its successor receives a read.
@@ -26,5 +28,7 @@ std::string run_write_without_witness(std::uint64_t seed, Safeguard removed);
 std::string run_missed_effect(std::uint64_t seed, Safeguard removed);
 /// A client in another datacenter updates a key whose overwrite has not reached the leader.
 std::string run_unordered_overwrite(std::uint64_t seed, Safeguard removed);
+/// A value is replaced while an emptied replica copies it in pieces.
+std::string run_change_between_pieces(std::uint64_t seed, Safeguard removed);
 
 }  // namespace kvferry::convergence::sim
