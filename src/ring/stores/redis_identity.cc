@@ -1,7 +1,6 @@
 #include "ring/stores/redis_identity.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -15,7 +14,6 @@
 namespace kvferry::convergence {
 namespace {
 
-constexpr std::string_view kStateKey = "kvf:state";
 constexpr std::uint64_t kRedisMajorMin = 7;
 /// The extra time for a script that removes all records.
 constexpr base::Seconds kRemoveAllTime{10};
@@ -67,16 +65,6 @@ void append_neighbour_reads(std::string& out, const std::vector<std::string>& da
   }
 }
 
-/// The key never exists, so the command changes nothing. A full or read-only server refuses it.
-void append_write_probe(std::string& out) {
-  append_command(out, {"SET", "kvf:staging", "", "XX"});
-}
-
-std::string forbidden_flush_error(std::string_view command) {
-  return "-ERR kvferry: nothing was flushed, because a store of the ring forbids " +
-         std::string(command) + "\r\n";
-}
-
 /// Nodes that share a server have different version databases, and so different names.
 std::string connection_name(const RedisLink& link) {
   return std::string(kConnectionNamePrefix) + link.version_db_text;
@@ -92,11 +80,13 @@ void add_unsettled_keys(std::string_view reply, std::vector<std::string>& keys) 
 
 }  // namespace
 
-RedisIdentity::RedisIdentity(RedisLink& link, OnOpened on_opened, OnMeasured on_measured)
+RedisIdentity::RedisIdentity(RedisLink& link, OnOpened on_opened,
+                             RedisGauge::OnMeasured on_measured)
     : link_(link),
       on_opened_(on_opened),
-      on_measured_(on_measured),
-      tenancy_(connection_name(link), link.context.options.state_owner) {}
+      tenancy_(connection_name(link), link.context.options.state_owner),
+      gauge_(link, on_measured),
+      state_key_(link) {}
 
 void RedisIdentity::open() {
   link_.has_expiring_keys = false;
@@ -139,8 +129,8 @@ void RedisIdentity::on_greeted(Replies replies) {
     link_.session.close(earlier.error().text());
     return;
   }
-  forbids_config_ = false;
-  ask_for_fsync(info);
+  gauge_.on_connected();
+  gauge_.ask_for_fsync(info);
   std::string commands;
   append_command(commands, {"CLIENT", "SETNAME", tenancy_.name()});
   for (const std::string& id : *earlier) {
@@ -159,32 +149,12 @@ void RedisIdentity::on_greeted(Replies replies) {
                             Decimal(databases_to_try(link_, replies)).text()});
   append_command(commands, {"HGETALL", kDatabasesKey});
   append_write_probe(commands);
-  asked_at_ = std::chrono::steady_clock::now();
+  gauge_.on_asked();
   link_.session.send(commands);
   link_.session.expect(skipped + 12, {}, [this, skipped](Replies identity) {
     if (!identity.is_lost && link_.accept({.all = identity.all.first(skipped + 11)})) {
       on_identified({.all = identity.all.subspan(skipped)});
     }
-  });
-}
-
-void RedisIdentity::ask_for_fsync(std::string_view info) {
-  // A server that has just turned its append-only file on has none until a rewrite has ended.
-  const bool is_first_rewrite =
-      !syncs_writes_ &&
-      info_number(info, "aof_rewrite_in_progress") + info_number(info, "aof_rewrite_scheduled") !=
-          0;
-  if (forbids_config_ || info_number(info, "aof_enabled") == 0 || is_first_rewrite) {
-    syncs_writes_ = false;
-    return;
-  }
-  std::string command;
-  append_command(command, {"CONFIG", "GET", "*appendfsync*"});
-  link_.session.send(command);
-  link_.session.expect(1, {}, [this](Replies replies) {
-    const std::string_view reply = replies.is_lost ? "" : replies.next();
-    forbids_config_ = is_redis_error(reply);
-    syncs_writes_ = syncs_writes_by(reply);
   });
 }
 
@@ -224,8 +194,8 @@ void RedisIdentity::on_identified(Replies replies) {
     return;
   }
   read_databases(replies);
-  link_.has_seen_loss = link_.has_seen_loss || may_hide_flush(info);
-  if (!measure(info, replies.next())) {
+  link_.has_seen_loss = link_.has_seen_loss || gauge_.may_hide_flush(info);
+  if (!gauge_.measure(info, replies.next())) {
     return;
   }
   const RedisState saved =
@@ -236,7 +206,8 @@ void RedisIdentity::on_identified(Replies replies) {
                    .state = saved.state};
   const std::uint64_t saved_flushes = saved.run_id == found.run_id ? saved.flushes : 0;
   const bool is_flushed =
-      shows_flush(run_id_ == found.run_id ? flushes_ : saved_flushes, found.flushes) ||
+      shows_flush(state_key_.run_id() == found.run_id ? state_key_.flushes() : saved_flushes,
+                  found.flushes) ||
       saved.data_db != found.data_db || must_drop_records_;
   const bool shows_no_loss =
       saved.is_intact && !is_flushed && !link_.has_seen_loss && link_.spoiled_keys.empty();
@@ -251,16 +222,17 @@ void RedisIdentity::on_identified(Replies replies) {
     link_.slots.clear();
     pending_.clear();
   }
-  opening_ = {.state = saved.state,
-              .is_intact = found.is_intact,
-              .has_records = has_records && !is_flushed,
-              .has_data = keys_ != 0,
-              .format = format_in(info),
-              .hard_states = std::move(opening_.hard_states),
-              .databases = database_limits_of(link_),
-              .syncs_writes = syncs_writes_,
-              // A restart erases a flush from the statistics, and only the missing keys show it.
-              .has_reloaded = shows_no_loss && !found.is_intact && (keys_ != 0 || !has_records)};
+  opening_ = {
+      .state = saved.state,
+      .is_intact = found.is_intact,
+      .has_records = has_records && !is_flushed,
+      .has_data = gauge_.has_keys(),
+      .format = format_in(info),
+      .hard_states = std::move(opening_.hard_states),
+      .databases = database_limits_of(link_),
+      .syncs_writes = gauge_.syncs_writes(),
+      // A restart erases a flush from the statistics, and only the missing keys show it.
+      .has_reloaded = shows_no_loss && !found.is_intact && (gauge_.has_keys() || !has_records)};
   note_abilities(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
@@ -325,7 +297,7 @@ void RedisIdentity::read_databases(Replies& replies) {
 
 void RedisIdentity::settle(RedisState found, bool drops_records) {
   std::string value = wrap_state(found);
-  send_state(drops_records ? "drop" : "open", value);
+  state_key_.send(drops_records ? "drop" : "open", value);
   std::vector<Record> spoiled;
   spoiled.reserve(link_.spoiled_keys.size());
   for (const std::string& key : link_.spoiled_keys) {
@@ -347,59 +319,14 @@ void RedisIdentity::settle(RedisState found, bool drops_records) {
 
 /// `is_settled` means that the state key, whose content is `value`, shows every known loss.
 void RedisIdentity::finish_opening(const RedisState& found, std::string value, bool is_settled) {
-  run_id_ = found.run_id;
-  flushes_ = found.flushes;
-  confirmed_value_ = std::move(value);
+  state_key_.on_opened(found, std::move(value));
   link_.has_seen_loss = !is_settled;
-  refused_state_.reset();
   must_drop_records_ = false;
   link_.spoiled_keys.clear();
   link_.allows_evalsha = true;
   link_.allows_mset = link_.allows_hmget = true;
   link_.session.set_open();
   on_opened_(opening_);
-}
-
-bool RedisIdentity::measure(std::string_view info, std::string_view probe) {
-  link_.is_full = is_out_of_memory(probe);
-  link_.write_ban = is_write_ban(probe) ? probe : "";
-  keys_ = client_keys_in(info, link_);
-  for (const std::uint32_t database : link_.databases) {
-    link_.note_keys(keys_in(info, std::to_string(link_.server_database(database))), database);
-  }
-  link_.note_expiring_keys(info);
-  link_.evicts_persistent_keys =
-      evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
-  commands_ = info_number(info, "total_commands_processed");
-  link_.scripts = {.cached_bytes = info_number(info, "used_memory_scripts_eval"),
-                   .evicts = !resp::info_field(info, "evicted_scripts").empty(),
-                   .has_libraries = info_number(info, "number_of_libraries") != 0};
-  StoreFigures figures{.items = keys_,
-                       .bytes = info_number(info, "used_memory"),
-                       .limit_bytes = info_number(info, "maxmemory"),
-                       .evictions = info_number(info, "evicted_keys")};
-  // A step of the clock may already have removed the last expiring key.
-  figures.has_expiring_keys = link_.has_expiring_keys || info_number(info, "expired_keys") != 0;
-  if (link_.is_full) {
-    figures.write_refusal = "the server's memory is full; delete keys, or raise maxmemory";
-  } else if (!link_.write_ban.empty()) {
-    figures.write_refusal =
-        "the server answers " + quote_reply(probe) + "; " + std::string(outage_advice(probe));
-  } else if (is_redis_error(probe)) {
-    link_.close_for(probe);
-    return false;
-  }
-  constexpr std::uint64_t kMicrosPerMilli = 1'000;
-  const auto unix_ms =
-      static_cast<std::int64_t>(info_number(info, "server_time_usec") / kMicrosPerMilli);
-  on_measured_(figures, unix_ms, time_since(asked_at_));
-  return true;
-}
-
-bool RedisIdentity::may_hide_flush(std::string_view info) const {
-  return shows_records(info, link_, 2) &&
-         !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
-         client_keys_in(info, link_) <= keys_ / 2;
 }
 
 bool RedisIdentity::accept_role(std::string_view info) {
@@ -433,7 +360,7 @@ void RedisIdentity::check() {
   std::string commands;
   append_identity_reads(commands);
   append_write_probe(commands);
-  asked_at_ = std::chrono::steady_clock::now();
+  gauge_.on_asked();
   link_.session.send(commands);
   link_.session.expect(3, {}, [this](Replies replies) {
     is_checking_ = false;
@@ -445,34 +372,35 @@ void RedisIdentity::check() {
 
 void RedisIdentity::on_checked(Replies replies) {
   const std::string_view info = replies.next();
-  // A wipe that was sent after this check has already been counted in flushes_.
+  // A wipe that was sent after this check has already been counted as a flush.
   if (!accept_role(info) || wipes_at_check_ != link_.wipes) {
     return;
   }
   const std::uint64_t flushes = flushes_in(info);
-  const bool was_reset = info_number(info, "total_commands_processed") < commands_;
   const bool was_read_only = !link_.write_ban.empty();
-  const bool has_restarted = resp::info_field(info, "run_id") != run_id_;
-  const bool may_be_flushed = shows_flush(flushes_, flushes) || (was_reset && may_hide_flush(info));
-  if (has_restarted || may_be_flushed || resp::bulk_of(replies.next()) != confirmed_value_) {
+  const bool has_restarted = resp::info_field(info, "run_id") != state_key_.run_id();
+  const bool may_be_flushed = shows_flush(state_key_.flushes(), flushes) ||
+                              (gauge_.was_reset(info) && gauge_.may_hide_flush(info));
+  if (has_restarted || may_be_flushed ||
+      resp::bulk_of(replies.next()) != state_key_.confirmed_value()) {
     close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
     // Nothing else brings back the keys whose versions the server has evicted.
     link_.has_seen_loss |= link_.evicts_persistent_keys && info_number(info, "evicted_keys") != 0;
     link_.session.close("the server's eviction settings have changed");
-  } else if (syncs_writes_ != opening_.syncs_writes) {
+  } else if (gauge_.syncs_writes() != opening_.syncs_writes) {
     link_.session.close("the server's fsync settings have changed");
   } else {
-    ask_for_fsync(info);
-    flushes_ = flushes;
-    if (measure(info, replies.next()) && was_read_only && link_.write_ban.empty()) {
+    gauge_.ask_for_fsync(info);
+    state_key_.follow_flushes(flushes);
+    if (gauge_.measure(info, replies.next()) && was_read_only && link_.write_ban.empty()) {
       resume_writes();
     }
   }
 }
 
 void RedisIdentity::check_flushes(std::string_view info) {
-  if (shows_flush(flushes_, flushes_in(info))) {
+  if (shows_flush(state_key_.flushes(), flushes_in(info))) {
     close_for_loss();
   }
 }
@@ -487,108 +415,14 @@ void RedisIdentity::close_for_loss() {
 void RedisIdentity::resume_writes() {
   if (link_.has_seen_loss) {
     link_.session.close("the server takes writes again, so the node opens it anew");
-  } else if (const std::optional<std::string> state = std::exchange(refused_state_, {})) {
-    store("save", *state, [](StoreOutcome /*outcome*/) {});
+  } else {
+    state_key_.save_refused_state();
   }
-}
-
-void RedisIdentity::save(std::string_view state, Store::Done<StoreOutcome> done) {
-  if (link_.write_ban.empty()) {
-    store("save", state, std::move(done));
-    return;
-  }
-  refused_state_ = state;
-  link_.session.expect(0, {}, [finish = std::move(done)](Replies replies) mutable {
-    finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
-  });
-}
-
-void RedisIdentity::check_wipe(Store::Done<FlushRefusals> done) {
-  std::string commands;
-  append_command(commands, {"EVAL", kPermissionScript, "0", "FLUSHDB ASYNC,FLUSHALL"});
-  append_write_probe(commands);
-  link_.session.send(commands);
-  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
-    if (replies.is_lost || !link_.accept({.all = replies.all.first(1)})) {
-      finish({});
-      return;
-    }
-    const std::string_view denied = resp::bulk_of(replies.next()).value_or("");
-    const std::string_view probe = replies.next();
-    FlushRefusals refusals{
-        .outcome = StoreOutcome::Done,
-        .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban))};
-    if (denied.starts_with("FLUSHDB")) {
-      refusals.any = forbidden_flush_error("FLUSHDB");
-    }
-    if (denied.ends_with("FLUSHALL")) {
-      refusals.flushall = forbidden_flush_error("FLUSHALL");
-    }
-    finish(std::move(refusals));
-  });
 }
 
 void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
-  ++link_.wipes;
-  flushes_ += link_.databases.size() + 1;
-  keys_ = 0;
-  store("wipe", state, std::move(done));
-  link_.databases = {0};
-}
-
-void RedisIdentity::store(std::string_view mode, std::string_view state,
-                          Store::Done<StoreOutcome> done) {
-  std::string value = wrap_state(RedisState{.run_id = run_id_,
-                                            .flushes = flushes_,
-                                            .data_db = link_.data_db,
-                                            .is_intact = true,
-                                            .state = std::string(state)});
-  send_state(mode, value);
-  link_.session.expect(
-      1, {},
-      [this, is_wipe = mode == "wipe", written = std::move(value), given = std::string(state),
-       finish = std::move(done)](Replies replies) mutable {
-        const std::string_view reply = replies.is_lost ? "" : replies.all.front();
-        if (is_wipe && is_redis_error(reply)) {
-          link_.session.close("the ring was flushed, but the server answered " +
-                              quote_reply(reply) + "; to discard its keys too, allow FLUSHDB");
-        } else if (is_write_ban(reply)) {
-          link_.write_ban = reply;
-          // The refused state is kept for later, unless a later save is waiting already.
-          refused_state_ = refused_state_.value_or(std::move(given));
-          finish(StoreOutcome::Rejected);
-          return;
-        }
-        if (link_.accept(replies) && replies.next() != ":1\r\n") {
-          link_.session.close(
-              "the server has lost the key kvf:state; flush only through the ring, and avoid the "
-              "allkeys-* eviction policies");
-        }
-        if (is_wipe && !link_.session.is_open()) {
-          run_id_.clear();
-        }
-        if (is_wipe) {
-          link_.slots.clear();
-        }
-        confirmed_value_ = std::move(written);
-        finish(link_.session.is_open() ? StoreOutcome::Done : StoreOutcome::Failed);
-      });
-}
-
-void RedisIdentity::send_state(std::string_view mode, std::string_view value) {
-  const std::initializer_list<std::string_view> words = {
-      "EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value};
-  std::string command;
-  append_array_header(command, words.size() + link_.databases.size() - 1);
-  for (const std::string_view word : words) {
-    append_bulk(command, word);
-  }
-  for (const std::uint32_t database : link_.databases) {
-    if (database != 0) {
-      append_bulk(command, Decimal(link_.server_database(database)).text());
-    }
-  }
-  link_.session.send(command);
+  gauge_.on_wiped();
+  state_key_.wipe(state, std::move(done));
 }
 
 }  // namespace kvferry::convergence

@@ -32,7 +32,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
         reads_(link_, flush_),
         writes_(link_, flush_),
         identity_(link_, RedisIdentity::OnOpened::to<&RedisStore::on_opened>(this),
-                  RedisIdentity::OnMeasured::to<&RedisStore::on_measured>(this)),
+                  RedisGauge::OnMeasured::to<&RedisStore::on_measured>(this)),
         recorder_(context.options, pool.options),
         installer_(link_, recorder_) {}
 
@@ -187,9 +187,11 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
 
   void save(std::string_view state, Done<StoreOutcome> done) override {
     flush();
-    identity_.save(state, std::move(done));
+    identity_.state_key().save(state, std::move(done));
   }
-  void check_wipe(Done<FlushRefusals> done) override { identity_.check_wipe(std::move(done)); }
+  void check_wipe(Done<FlushRefusals> done) override {
+    identity_.state_key().check_wipe(std::move(done));
+  }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     flush();
     link_.recent.clear();

@@ -1,0 +1,84 @@
+#include "ring/stores/redis_gauge.h"
+
+#include <chrono>
+
+#include "ring/stores/redis_info.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+
+void append_write_probe(std::string& out) {
+  append_command(out, {"SET", "kvf:staging", "", "XX"});  // The key never exists.
+}
+
+void RedisGauge::on_asked() {
+  asked_at_ = std::chrono::steady_clock::now();
+}
+
+bool RedisGauge::measure(std::string_view info, std::string_view probe) {
+  link_.is_full = is_out_of_memory(probe);
+  link_.write_ban = is_write_ban(probe) ? probe : "";
+  keys_ = client_keys_in(info, link_);
+  for (const std::uint32_t database : link_.databases) {
+    link_.note_keys(keys_in(info, std::to_string(link_.server_database(database))), database);
+  }
+  link_.note_expiring_keys(info);
+  link_.evicts_persistent_keys =
+      evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
+  commands_ = info_number(info, "total_commands_processed");
+  link_.scripts = {.cached_bytes = info_number(info, "used_memory_scripts_eval"),
+                   .evicts = !resp::info_field(info, "evicted_scripts").empty(),
+                   .has_libraries = info_number(info, "number_of_libraries") != 0};
+  StoreFigures figures{.items = keys_,
+                       .bytes = info_number(info, "used_memory"),
+                       .limit_bytes = info_number(info, "maxmemory"),
+                       .evictions = info_number(info, "evicted_keys")};
+  // A step of the clock may already have removed the last expiring key.
+  figures.has_expiring_keys = link_.has_expiring_keys || info_number(info, "expired_keys") != 0;
+  if (link_.is_full) {
+    figures.write_refusal = "the server's memory is full; delete keys, or raise maxmemory";
+  } else if (!link_.write_ban.empty()) {
+    figures.write_refusal =
+        "the server answers " + quote_reply(probe) + "; " + std::string(outage_advice(probe));
+  } else if (is_redis_error(probe)) {
+    link_.close_for(probe);
+    return false;
+  }
+  constexpr std::uint64_t kMicrosPerMilli = 1'000;
+  const auto unix_ms =
+      static_cast<std::int64_t>(info_number(info, "server_time_usec") / kMicrosPerMilli);
+  on_measured_(figures, unix_ms, time_since(asked_at_));
+  return true;
+}
+
+void RedisGauge::ask_for_fsync(std::string_view info) {
+  // A server that has just turned its append-only file on has none until a rewrite has ended.
+  const bool is_first_rewrite =
+      !syncs_writes_ &&
+      info_number(info, "aof_rewrite_in_progress") + info_number(info, "aof_rewrite_scheduled") !=
+          0;
+  if (forbids_config_ || info_number(info, "aof_enabled") == 0 || is_first_rewrite) {
+    syncs_writes_ = false;
+    return;
+  }
+  std::string command;
+  append_command(command, {"CONFIG", "GET", "*appendfsync*"});
+  link_.session.send(command);
+  link_.session.expect(1, {}, [this](Replies replies) {
+    const std::string_view reply = replies.is_lost ? "" : replies.next();
+    forbids_config_ = is_redis_error(reply);
+    syncs_writes_ = syncs_writes_by(reply);
+  });
+}
+
+bool RedisGauge::may_hide_flush(std::string_view info) const {
+  return shows_records(info, link_, 2) &&
+         !resp::info_field(info, "cmdstat_config|resetstat").empty() &&
+         client_keys_in(info, link_) <= keys_ / 2;
+}
+
+bool RedisGauge::was_reset(std::string_view info) const {
+  return info_number(info, "total_commands_processed") < commands_;
+}
+
+}  // namespace kvferry::convergence

@@ -1,0 +1,131 @@
+#include "ring/stores/redis_state_key.h"
+
+#include <initializer_list>
+#include <utility>
+
+#include "ring/stores/redis_gauge.h"
+#include "ring/stores/redis_scripts.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+std::string forbidden_flush_error(std::string_view command) {
+  return "-ERR kvferry: nothing was flushed, because a store of the ring forbids " +
+         std::string(command) + "\r\n";
+}
+
+}  // namespace
+
+void RedisStateKey::on_opened(const RedisState& found, std::string value) {
+  run_id_ = found.run_id;
+  flushes_ = found.flushes;
+  confirmed_value_ = std::move(value);
+  refused_state_.reset();
+}
+
+void RedisStateKey::save_refused_state() {
+  if (const std::optional<std::string> state = std::exchange(refused_state_, {})) {
+    store("save", *state, [](StoreOutcome /*outcome*/) {});
+  }
+}
+
+void RedisStateKey::save(std::string_view state, Store::Done<StoreOutcome> done) {
+  if (link_.write_ban.empty()) {
+    store("save", state, std::move(done));
+    return;
+  }
+  refused_state_ = state;
+  link_.session.expect(0, {}, [finish = std::move(done)](Replies replies) mutable {
+    finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Rejected);
+  });
+}
+
+void RedisStateKey::check_wipe(Store::Done<FlushRefusals> done) {
+  std::string commands;
+  append_command(commands, {"EVAL", kPermissionScript, "0", "FLUSHDB ASYNC,FLUSHALL"});
+  append_write_probe(commands);
+  link_.session.send(commands);
+  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
+    if (replies.is_lost || !link_.accept({.all = replies.all.first(1)})) {
+      finish({});
+      return;
+    }
+    const std::string_view denied = resp::bulk_of(replies.next()).value_or("");
+    const std::string_view probe = replies.next();
+    FlushRefusals refusals{
+        .outcome = StoreOutcome::Done,
+        .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban))};
+    if (denied.starts_with("FLUSHDB")) {
+      refusals.any = forbidden_flush_error("FLUSHDB");
+    }
+    if (denied.ends_with("FLUSHALL")) {
+      refusals.flushall = forbidden_flush_error("FLUSHALL");
+    }
+    finish(std::move(refusals));
+  });
+}
+
+void RedisStateKey::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
+  ++link_.wipes;
+  flushes_ += link_.databases.size() + 1;
+  store("wipe", state, std::move(done));
+  link_.databases = {0};
+}
+
+void RedisStateKey::store(std::string_view mode, std::string_view state,
+                          Store::Done<StoreOutcome> done) {
+  std::string value = wrap_state(RedisState{.run_id = run_id_,
+                                            .flushes = flushes_,
+                                            .data_db = link_.data_db,
+                                            .is_intact = true,
+                                            .state = std::string(state)});
+  send(mode, value);
+  link_.session.expect(
+      1, {},
+      [this, is_wipe = mode == "wipe", written = std::move(value), given = std::string(state),
+       finish = std::move(done)](Replies replies) mutable {
+        const std::string_view reply = replies.is_lost ? "" : replies.all.front();
+        if (is_wipe && is_redis_error(reply)) {
+          link_.session.close("the ring was flushed, but the server answered " +
+                              quote_reply(reply) + "; to discard its keys too, allow FLUSHDB");
+        } else if (is_write_ban(reply)) {
+          link_.write_ban = reply;
+          // The refused state is kept for later, unless a later save is waiting already.
+          refused_state_ = refused_state_.value_or(std::move(given));
+          finish(StoreOutcome::Rejected);
+          return;
+        }
+        if (link_.accept(replies) && replies.next() != ":1\r\n") {
+          link_.session.close(
+              "the server has lost the key kvf:state; flush only through the ring, and avoid the "
+              "allkeys-* eviction policies");
+        }
+        if (is_wipe && !link_.session.is_open()) {
+          run_id_.clear();
+        }
+        if (is_wipe) {
+          link_.slots.clear();
+        }
+        confirmed_value_ = std::move(written);
+        finish(link_.session.is_open() ? StoreOutcome::Done : StoreOutcome::Failed);
+      });
+}
+
+void RedisStateKey::send(std::string_view mode, std::string_view value) {
+  const std::initializer_list<std::string_view> words = {
+      "EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value};
+  std::string command;
+  append_array_header(command, words.size() + link_.databases.size() - 1);
+  for (const std::string_view word : words) {
+    append_bulk(command, word);
+  }
+  for (const std::uint32_t database : link_.databases) {
+    if (database != 0) {
+      append_bulk(command, Decimal(link_.server_database(database)).text());
+    }
+  }
+  link_.session.send(command);
+}
+
+}  // namespace kvferry::convergence
