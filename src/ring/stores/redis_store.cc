@@ -11,7 +11,7 @@
 #include "ring/model/batch.h"
 #include "ring/stores/redis_copy.h"
 #include "ring/stores/redis_digest.h"
-#include "ring/stores/redis_identity.h"
+#include "ring/stores/redis_identity/redis_identity.h"
 #include "ring/stores/redis_log/redis_apply.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/redis_reads.h"

@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ring/stores/redis_identity.h"
+#include "ring/stores/redis_identity/redis_identity.h"
 #include "ring/stores/redis_log/redis_recorder.h"
 #include "ring/stores/redis_log/redis_work.h"
 #include "ring/stores/redis_log/script_report.h"

@@ -1,9 +1,9 @@
-#include "ring/stores/redis_state_key.h"
+#include "ring/stores/redis_identity/redis_state_key.h"
 
 #include <initializer_list>
 #include <utility>
 
-#include "ring/stores/redis_gauge.h"
+#include "ring/stores/redis_identity/redis_gauge.h"
 #include "ring/stores/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 

@@ -1,4 +1,4 @@
-#include "ring/stores/redis_gauge.h"
+#include "ring/stores/redis_identity/redis_gauge.h"
 
 #include <chrono>
 

@@ -1,4 +1,4 @@
-#include "ring/stores/redis_tenancy.h"
+#include "ring/stores/redis_identity/redis_tenancy.h"
 
 #include <algorithm>
 #include <cstddef>

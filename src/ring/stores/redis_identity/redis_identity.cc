@@ -1,4 +1,4 @@
-#include "ring/stores/redis_identity.h"
+#include "ring/stores/redis_identity/redis_identity.h"
 
 #include <algorithm>
 #include <utility>

@@ -22,10 +22,10 @@
 #include <vector>
 
 #include "core/base/delegate.h"
-#include "ring/stores/redis_gauge.h"
+#include "ring/stores/redis_identity/redis_gauge.h"
+#include "ring/stores/redis_identity/redis_state_key.h"
+#include "ring/stores/redis_identity/redis_tenancy.h"
 #include "ring/stores/redis_link.h"
-#include "ring/stores/redis_state_key.h"
-#include "ring/stores/redis_tenancy.h"
 #include "ring/stores/saved_state.h"
 
 namespace kvferry::convergence {
