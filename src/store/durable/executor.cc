@@ -376,6 +376,9 @@ void Executor::start_commit() {
   commit.reclaimed = std::move(dead);
   commit.calls_fsync = needs_fsync || workspace_.policy().fsync == Fsync::Always;
   has_unsynced_commits_ = !commit.calls_fsync;
+  if (commit.calls_fsync) {
+    announce_sync(group_);
+  }
   commit.jobs.swap(group_);
   group_.reserve(commit.jobs.size());
   upkeep_.account().begin_commit();

@@ -42,6 +42,11 @@ class Job {
   /// changes whose commit failed, and so does a job that was undone to wait for disk space. run()
   /// must therefore replace its earlier results. A refused job may not have run at all.
   virtual void run(Transaction& transaction) = 0;
+  /// Whether the job needs on_syncing(). Any thread may ask.
+  virtual bool wants_sync_notice() const noexcept { return false; }
+  /// May run on the client's thread before finish(), while the commit of the job's changes waits
+  /// for its fsync. The job then does not run again, and ends as Done or Failed.
+  virtual void on_syncing() {}
   /// Runs on the client's thread, never within submit(). It may submit jobs, or destroy the client.
   virtual void finish(const JobOutcome& outcome) = 0;
 };

@@ -1,7 +1,7 @@
 // Port: the way on which finished jobs return to the event loop of their client.
 //
-// Threads: finish_jobs() may run on any thread. `mutex` guards `finished`, and `outstanding` and
-//          `is_closed` belong to the loop.
+// Threads: finish_jobs() may run on any thread. `mutex` guards `finished` and `syncing`, and
+//          `outstanding` and `is_closed` belong to the loop.
 #pragma once
 
 #include <cstddef>
@@ -34,6 +34,7 @@ struct Port {
 
   std::mutex mutex;
   std::vector<Finished> finished;
+  std::vector<Job*> syncing;  // Their commit has begun, and they have not finished.
 };
 
 /// A job on its way through the database.
@@ -46,6 +47,9 @@ struct QueuedJob {
 
 /// Finishes the jobs that have come back. It must run on the port's loop.
 void deliver_finished(Port& port);
+
+/// Has Job::on_syncing() called for those of a commit's jobs that have written, and want it.
+void announce_sync(std::span<const QueuedJob> jobs);
 
 /// Sends the jobs back to their ports, in order.
 /// It moves each job out of `jobs`. Job::finish() runs later on the loop, unless the port is
