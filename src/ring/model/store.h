@@ -199,6 +199,19 @@ struct LogStep {
   Version version{};         // For the keys that it changes. It is zero if all requests are reads.
 };
 
+struct LogExecuted;
+
+/// Learns the result of an execute() while the store's fsync is still running.
+class SyncListener {
+ public:
+  /// Runs at most once for a work, before its callback. That then gets the same result, or Failed.
+  /// A later operation on its keys sees its changes, and ends after that callback.
+  virtual void on_syncing(const LogExecuted& executed) = 0;
+
+ protected:
+  ~SyncListener() = default;
+};
+
 /// The steps and the hard state take effect together: no other operation, and no opening after a
 /// crash, finds only a part of them on one server. All views stay valid until the callback has run,
 /// or until the engine is destroyed, after which the store is destroyed at once.
@@ -227,6 +240,7 @@ struct LogWork {
   /// If it is set, the effects of apply() need a key that expires then. A store that has reached
   /// this time should reject them as a whole, where it would otherwise miss some.
   Expiry deadline = kPersistent;
+  SyncListener* sync_listener = nullptr;  // Only for execute(). A store may ignore it.
 };
 
 struct LogExecuted {
@@ -323,6 +337,17 @@ class Store {
 
   /// Whether the command of a LogRequest may write keys that the request does not name.
   virtual bool may_write_other_keys(std::string_view /*command*/) const { return true; }
+  /// Whether the reply to a read may depend on anything but the keys that its LogRequest names.
+  virtual bool may_read_other_keys(std::string_view /*command*/) const { return true; }
+  /// Returns the most by which the command of a request or an effect can raise the number of
+  /// elements in a key that it writes, or nothing if that is unknown. It is negative for a pop.
+  virtual std::optional<std::int64_t> added_elements(std::string_view /*command*/) const {
+    return std::nullopt;
+  }
+  /// Returns a number that is equal only for commands that reply alike when their keys are absent.
+  virtual std::uint64_t fingerprint_of(std::string_view command) const {
+    return hash_bytes(command);
+  }
   /// Runs requests in order, as the leader of a range.
   virtual void execute(const LogWork& work, Done<LogExecuted> done) = 0;
   /// Gives an outstanding execute() this much more time, because it has turned out to be slow. Only

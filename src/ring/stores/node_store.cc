@@ -18,6 +18,7 @@
 
 #include "core/base/check.h"
 #include "ring/stores/clock_shift.h"
+#include "ring/stores/command_reach.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
@@ -110,6 +111,12 @@ class PoolStore final : public NodeStore {
            std::ranges::any_of(std::array{"eval", "evalsha", "fcall"}, [command](const char* name) {
              return has_command_name(command, name);
            });
+  }
+  bool may_read_other_keys(std::string_view command) const override {
+    return !reads_only_named_keys(command, context_.options.is_redis);
+  }
+  std::optional<std::int64_t> added_elements(std::string_view command) const override {
+    return elements_added_by(command);
   }
 
   void execute(const LogWork& work, Done<LogExecuted> done) override {

@@ -168,6 +168,7 @@ std::unique_ptr<ShiftedWork> shifted_work(const LogWork& work, std::int64_t seco
   shifted->work = work;
   shifted->work.deadline = shifted_expiry(work.deadline, seconds);
   shifted->work.steps = shifted->steps;
+  shifted->work.sync_listener = nullptr;  // It would get effects with the server's times.
   return shifted;
 }
 

@@ -32,6 +32,7 @@ class DiskLogWork {
   ~DiskLogWork() = default;
 
   bool is_read_only() const noexcept { return work_.hard_state.empty(); }
+  SyncListener* sync_listener() const noexcept { return work_.sync_listener; }
   LogExecuted execute(durable::Transaction& transaction);
   LogApplied apply(durable::Transaction& transaction) const;
 

@@ -201,7 +201,9 @@ class DurableStore final : public ServerStore {
 
   void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
     jobs_.submit(
-        {.needs_fsync = !work->is_read_only() && !may_skip_fsync_, .is_read = work->is_read_only()},
+        {.needs_fsync = !work->is_read_only() && !may_skip_fsync_,
+         .is_read = work->is_read_only(),
+         .sync_listener = work->sync_listener()},
         [work](DiskReplica& disk) { return work->execute(disk.transaction()); },
         [this, work, wipes = wipes_, finish = std::move(done)](
             const durable::JobOutcome& outcome, ReplicaJobs::Result* result) mutable {

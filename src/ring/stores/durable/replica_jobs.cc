@@ -23,6 +23,14 @@ class ReplicaJobs::Job final : public durable::Job {
     }
   }
 
+  bool wants_sync_notice() const noexcept override { return terms_.sync_listener != nullptr; }
+  void on_syncing() override {
+    const auto* const executed = std::get_if<LogExecuted>(&result_);
+    if (executed != nullptr && executed->outcome == StoreOutcome::Done) {
+      terms_.sync_listener->on_syncing(*executed);
+    }
+  }
+
   void finish(const durable::JobOutcome& outcome) override {
     Waiter waiter = std::move(owner_.waiters_.front());
     owner_.waiters_.pop_front();

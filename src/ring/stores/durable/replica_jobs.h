@@ -38,6 +38,8 @@ class ReplicaJobs {
     bool needs_trust = true;
     bool needs_fsync = false;
     bool is_read = false;  // The work may run within submit(), if it needs no disk.
+    /// It gets a result of the type LogExecuted during the fsync, unless the job is abandoned.
+    SyncListener* sync_listener = nullptr;
   };
 
   /// `loop` outlives this object.

@@ -1,0 +1,76 @@
+#include "ring/stores/command_reach.h"
+
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/reply_cursor.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Returns null unless the table has the command. `words` counts its name too.
+const redis::Command* find_by_head(std::string_view command, std::int64_t& words) noexcept {
+  std::string_view name;
+  resp::ReplyCursor cursor(command);
+  return cursor.array(words) && cursor.text(name) ? redis::find_command(name) : nullptr;
+}
+
+}  // namespace
+
+bool reads_only_named_keys(std::string_view command, bool is_redis) noexcept {
+  if (!is_redis) {
+    return command.starts_with("get") || command.starts_with("mg ");
+  }
+  std::int64_t words = 0;
+  const redis::Command* const found = find_by_head(command, words);
+  if (found == nullptr) {
+    return false;
+  }
+  // This leaves out scripts, the patterns of SORT, and commands without keys or with subcommands.
+  const redis::KeyRule rule = found->key_rule;
+  return rule == redis::KeyRule::One || rule == redis::KeyRule::Specs ||
+         rule == redis::KeyRule::Streams;
+}
+
+std::optional<std::int64_t> elements_added_by(std::string_view command) noexcept {
+  using redis::Id;
+  std::int64_t words = 0;
+  const redis::Command* const found = find_by_head(command, words);
+  if (found == nullptr || words < 2) {
+    return std::nullopt;
+  }
+  const std::int64_t arguments = words - 2;
+  switch (found->id) {
+    case Id::Lpush:
+    case Id::Rpush:
+    case Id::Lpushx:
+    case Id::Rpushx:
+      return arguments;
+    case Id::Zadd:
+      return arguments / 2;
+    case Id::Xadd:
+    case Id::Lmove:
+    case Id::Rpoplpush:
+      return 1;
+    case Id::Lrem:
+    case Id::Ltrim:
+    case Id::Zrem:
+    case Id::Xack:
+    case Id::Xclaim:
+    case Id::Xreadgroup:
+    case Id::Xtrim:
+    case Id::Persist:
+      return 0;
+    // The effect of a pop names only the key that has lost an element.
+    case Id::Lpop:
+    case Id::Rpop:
+    case Id::Lmpop:
+    case Id::Zpopmin:
+    case Id::Zpopmax:
+    case Id::Zmpop:
+      return -1;
+    default:
+      return std::nullopt;
+  }
+}
+
+}  // namespace kvferry::convergence
