@@ -69,7 +69,14 @@ void check_attempt(log::Submission submission) {
     events += ticket == attempt.ticket ? "called" : "mistaken";
     return true;
   };
-  Waitlist waitlist(call, [&](log::Submission&& /*admitted*/) { events += "admitted, "; });
+  Waitlist waitlist(
+      {.call = call,
+       .admit = [&](log::Submission&& /*admitted*/) { events += "admitted, "; },
+       .answer_miss = [](const log::Submission& /*held*/,
+                         const Attempt& /*missed*/) { return false; },
+       .fingerprint_of = [](std::string_view command) { return hash_bytes(command); },
+       .added_elements =
+           [](std::string_view /*command*/) { return std::optional<std::int64_t>(); }});
   waitlist.on_submission(submission, {});
   waitlist.step({});
   waitlist.on_executed(submission, encode(std::string("*-1\r\n")));

@@ -17,8 +17,8 @@ def ring(tmp_path_factory):
 
 
 def attempts(ring) -> int:
-    """Counts the calls of the commands that replace blocking ones, in all stores."""
-    total = 0
+    """Counts the calls of the commands that replace blocking ones, in all stores, and the misses that needed no store."""
+    total = sum(ring.report(node)["counters"]["unlogged_waits"] for node in ring.nodes)
     for node in ring.nodes:
         with node.store.client() as store:
             for line in store.value("INFO", "commandstats").decode().split():
@@ -71,6 +71,20 @@ def test_waiters_of_all_nodes_are_served_in_order_and_do_not_poll(ring, block):
         client.send(request("RPUSH", "fair", *range(10)) + request("BLPOP", "fair", 0))
         assert reply_of(client) == 10
         assert [reply_of(waiter) for waiter in [*waiters, client]] == [[b"fair", b"%d" % number] for number in range(10)]
+
+
+def test_a_worker_waits_for_its_next_job_without_a_command_in_any_store(ring, block):
+    jobs = 30
+    before = sum(ring.report(node)["counters"]["unlogged_waits"] for node in ring.nodes)
+    with ring.client(ring.nodes[0]) as client:
+        for number in range(jobs):
+            worker = block(ring, ring.nodes[number % 3], "BRPOP urgent usual 0")
+            assert client.value("LPUSH", "usual", number) == 1
+            assert reply_of(worker) == [b"usual", b"%d" % number]
+        assert client.value("SET", "usual", "text") == b"OK"
+        assert "WRONGTYPE" in str(client.value("BRPOP", "urgent", "usual", 0))
+    # A leader learns again that the keys are empty after an election, and every ten seconds.
+    assert sum(ring.report(node)["counters"]["unlogged_waits"] for node in ring.nodes) - before >= jobs // 2
 
 
 def test_an_entry_reaches_every_reader_and_one_consumer_of_each_group(ring, block):

@@ -32,12 +32,13 @@ class CommitGuard {
   void lead(Sequence confirmed, Sequence stable);
   /// `heartbeat` is the latest of the leader whose log the replica has joined.
   void follow(const Heartbeat& heartbeat, bool is_in_step);
+  /// The present term has committed its entries up to `sequence`.
+  void note_committed(Sequence sequence);
   /// Each write saves the committed position. After the last one, this has it saved by itself.
   void step();
 
  private:
   TermName present_term() const noexcept { return {context_.ballot, context_.hard_state().term}; }
-  void note_committed(Sequence sequence);
 
   Context& context_;
   std::optional<MemberIndex> rival_;

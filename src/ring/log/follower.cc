@@ -40,6 +40,7 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   heard_at_ = context_.now;
   round_ = std::max(round_, heartbeat.round);
   stable_ = std::max(stable_, heartbeat.stable);
+  leader_synced_ = std::max(leader_synced_, heartbeat.last.sequence);
   owes_reply_ = true;
   context_.outbox.send(context_.id(), news());
   has_gap_ = has_gap_ || (stage_ != Stage::Joining && received_.sequence < heartbeat.sent);
@@ -76,6 +77,8 @@ void Follower::on_message(Append&& append) {
   heard_at_ = context_.now;
   round_ = std::max(round_, append.round);
   stable_ = std::max(stable_, append.stable);
+  const Sequence last = append.entries.empty() ? 0 : append.entries.back().position.sequence;
+  leader_synced_ = std::max(leader_synced_, append.synced.value_or(last));
   // The follower drops entries behind a gap silently, and reports the gap at the next heartbeat. A
   // report for each Append would make the leader repeat the entries many times.
   for (Entry& entry : append.entries) {
@@ -200,7 +203,13 @@ void Follower::on_stored(Work& work) {
   end_time_ = std::max(end_time_, work.ahead_time);
   if (work.outcome == Work::Outcome::Done) {
     time_ = context_.journal.tail().at(applied()).time;
-    answer_own_clients(work);
+    const bool is_of_this_term = work.entries.back().position.term == work.commits.term;
+    if (is_of_this_term && is_in_step() && applied() > work.commits_until) {
+      ahead_until_ = applied();
+    }
+    hold_own_answers(work);
+    note_commits();
+    answer_own_clients();
     return;
   }
   // No later entry can repair data that matches no position, so the replica joins again and copies.
@@ -222,10 +231,10 @@ void Follower::on_stored(Work& work) {
   arrived_.swap(work.entries);
 }
 
-/// This is the shortcut for acknowledging a write. The leader stores an entry before it sends it.
-/// If this voter and the leader are a majority, the entry is therefore committed once it is stored
-/// here, and the own node need not wait for the leader's answer.
-void Follower::answer_own_clients(const Work& work) {
+/// This is the shortcut for acknowledging a write. If this voter and the leader are a majority, an
+/// entry is committed once both have stored it, and the own node need not wait for the leader's
+/// answer.
+void Follower::hold_own_answers(const Work& work) {
   // A copying replica confirms nothing, and one in another datacenter is part of no majority.
   const bool counts = is_in_step() && context_.group.is_voter(context_.self);
   if (!counts || context_.group.majority() > 2) {
@@ -238,18 +247,48 @@ void Follower::answer_own_clients(const Work& work) {
     }
     // The conditions are those of Leader::try_answer(). A majority commits only an entry of the
     // present term, because a later leader may still replace an earlier one.
-    const bool is_committed = entry.position.term == context_.hard_state().term;
-    const bool may_be_discarded = entry.position.sequence <= context_.discarded;
-    if (is_committed && !may_be_discarded && !entry.needs_other_datacenters) {
-      context_.outbox.send(
-          context_.id(),
-          Answer{.number = entry.submission.number, .news = news(), .replies = entry.replies});
+    if (entry.position.term == context_.hard_state().term && !entry.needs_other_datacenters) {
+      held_answers_.push_back(
+          {.sequence = entry.position.sequence,
+           .answer = {.number = entry.submission.number, .replies = entry.replies}});
     }
   }
 }
 
-/// Whether an entry of the leader's term is committed once this replica has stored it. The leader
-/// has stored it before, and sends other datacenters only committed entries.
+/// An answer waits until the leader has stored its entry too. Until then the write is on one disk
+/// only, and a leader that crashes could replace it together with the third voter.
+void Follower::answer_own_clients() {
+  const Sequence limit =
+      context_.tuning.has(Safeguard::AnswerAfterSync) ? leader_synced_ : kCounterMax;
+  auto held = held_answers_.begin();
+  for (; held != held_answers_.end() && held->sequence <= limit; ++held) {
+    KVF_CHECK(held->sequence <= leader_synced_ || !context_.tuning.has(Safeguard::AnswerAfterSync));
+    const bool may_be_discarded = held->sequence <= context_.discarded;
+    if (!may_be_discarded) {
+      held->answer.news = news();
+      context_.outbox.send(context_.id(), std::move(held->answer));
+    }
+  }
+  held_answers_.erase(held_answers_.begin(), held);
+}
+
+/// The replica calls no entry committed that the leader may not have stored. A leader that has lost
+/// such an entry in a crash would otherwise look like a store that was put back, and this replica
+/// would refuse to follow it.
+Sequence Follower::commit_limit() const {
+  return context_.tuning.has(Safeguard::CommitAfterSync) ? leader_synced_ : kCounterMax;
+}
+
+/// Records the commit of the entries that this replica has stored before its leader.
+void Follower::note_commits() {
+  if (ahead_until_ != 0) {
+    guard_.note_committed(std::min(ahead_until_, commit_limit()));
+    ahead_until_ = ahead_until_ > commit_limit() ? ahead_until_ : 0;
+  }
+}
+
+/// Whether an entry of the leader's term, up to commit_limit(), is committed once this replica has
+/// stored it. The leader sends other datacenters only committed entries.
 bool Follower::commits_by_storing() const {
   return is_in_step() &&
          (context_.group.majority() <= 2 || !context_.group.is_voter(context_.self));
@@ -266,6 +305,8 @@ void Follower::step() {
     }
     step_copy(*heartbeat_);
   }
+  note_commits();
+  answer_own_clients();
   const bool has_due_entries = !arrived_.empty() && context_.now >= apply_at_;
   // The hard state is saved before the entries, because the store may postpone those.
   if (has_due_entries && journal.is_saved() && journal.is_ready(context_.now, context_.tuning)) {
@@ -276,6 +317,9 @@ void Follower::step() {
     journal.work().leader = context_.group.members[leader_].id;
     journal.work().commits =
         commits_by_storing() ? TermName{context_.ballot, context_.hard_state().term} : TermName{};
+    journal.work().commits_until = commit_limit();
+    KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
+              !context_.tuning.has(Safeguard::CommitAfterSync));
     journal.begin(context_.now);
   }
   if (stage_ != Stage::Joining) {

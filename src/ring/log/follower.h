@@ -53,6 +53,12 @@ class Follower {
  private:
   enum class Stage : std::uint8_t { Joining, Marking, Copying, Locating, Replaying, InStep };
 
+  /// The answer to a client of this node, whose entry this replica has stored.
+  struct HeldAnswer {
+    Sequence sequence = 0;
+    Answer answer{};
+  };
+
   bool hears_leader() const { return context_.now - heard_at_ <= context_.silence_max(leader_); }
   Sequence applied() const { return context_.journal.tail().last().sequence; }
   bool is_next(const Position& position) const;
@@ -61,7 +67,10 @@ class Follower {
   void leave_log();
   void join(const Heartbeat& heartbeat);
   void step_copy(const Heartbeat& heartbeat);
-  void answer_own_clients(const Work& work);
+  void hold_own_answers(const Work& work);
+  void answer_own_clients();
+  Sequence commit_limit() const;
+  void note_commits();
   void report();
 
   Context& context_;
@@ -74,6 +83,11 @@ class Follower {
   Sequence stable_ = 0;
   Sequence due_ = 0;  // The end of the log at the heartbeat before the latest.
   base::SteadyTime due_since_{};
+
+  Sequence leader_synced_ = 0;  // The leader has stored the entries up to this one.
+  /// This replica has stored the entries up to this one while the leader had not. It is 0 for none.
+  Sequence ahead_until_ = 0;
+  std::vector<HeldAnswer> held_answers_;  // In the order of their entries.
 
   std::vector<Entry> arrived_;
   /// A copying replica retries only this many entries, because more would need more fetches.

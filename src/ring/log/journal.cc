@@ -44,11 +44,32 @@ void Journal::begin(base::SteadyTime now) {
   work_.outcome = Work::Outcome::Done;
   work_.ahead_time = 0;
   work_.discarded = 0;
+  work_.is_in_tail = false;
   storage_.begin(work_);
+}
+
+const Work& Journal::publish(base::SteadyTime now) {
+  KVF_CHECK(stage_ == Stage::Working && !work_.is_in_tail);
+  work_.is_in_tail = true;
+  for (auto& [submission, entry] : work_.jobs) {
+    if (!submission.is_read) {
+      tail_.append({.position = entry.position,
+                    .time = entry.time,
+                    .submission = entry.submission,
+                    .needs_other_datacenters = entry.needs_other_datacenters,
+                    .effects = std::exchange(entry.effects, {}),
+                    .replies = std::exchange(entry.replies, {})},
+                   now);
+    }
+  }
+  return work_;
 }
 
 Work& Journal::end(base::SteadyTime now) {
   KVF_CHECK(stage_ == Stage::Working);
+  // A follower may have these entries, so this term must never give their positions to others. A
+  // store that fails takes the replica and its term with it.
+  KVF_CHECK(!work_.is_in_tail || work_.outcome == Work::Outcome::Done);
   // A rejection with replies is final, so the next work is a new one and need not wait.
   const bool is_final = !work_.jobs.empty() && !work_.jobs.front().entry.replies.empty();
   stage_ = work_.outcome == Work::Outcome::Rejected && !is_final ? Stage::Rejected : Stage::Idle;
@@ -65,7 +86,7 @@ Work& Journal::end(base::SteadyTime now) {
   stored_edits_ = working_edits_;
   work_.advance(hard_state_);
   for (Job& job : work_.jobs) {
-    if (!job.submission.is_read) {
+    if (!job.submission.is_read && !work_.is_in_tail) {
       std::string replies = job.entry.replies;
       tail_.append(
           std::exchange(job.entry, {.position = job.entry.position, .replies = std::move(replies)}),

@@ -48,7 +48,8 @@ class Journal {
   Ticket save() const noexcept { return edits_; }
   bool is_stored(Ticket ticket) const noexcept { return ticket <= stored_edits_; }
 
-  /// It ends with the last entry that the store has applied.
+  /// It ends with the last entry that the store has applied. On a leader, that entry is ahead of
+  /// the position while its fsync runs.
   Tail& tail() noexcept { return tail_; }
 
   bool is_idle() const noexcept { return stage_ != Stage::Working; }
@@ -65,6 +66,8 @@ class Journal {
   /// While the journal is idle, a role puts jobs or entries here and then calls begin().
   Work& work() noexcept { return work_; }
   void begin(base::SteadyTime now);
+  /// Moves the effects and the replies of the running work's writes to the tail.
+  const Work& publish(base::SteadyTime now);
   /// If the work is done, moves its entries to the tail. Their positions remain, and so do the
   /// replies of jobs.
   Work& end(base::SteadyTime now);

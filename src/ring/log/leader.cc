@@ -80,6 +80,27 @@ void Leader::on_submission(Submission submission) {
   }
 }
 
+/// The answer is that of a read, so it waits for all stored entries and for a round.
+bool Leader::answer_without_entry(const Submission& submission, std::string replies) {
+  const Tail& tail = context_.journal.tail();
+  // The replies of an earlier attempt count, because it may have had an effect.
+  const bool may_have_run = open_.contains(submission.id) || tail.find(submission.id) != nullptr ||
+                            tail.base() > submission.after;
+  const bool takes_requests =
+      !context_.is_closed && !pause_ && open_.size() < context_.tuning.unanswered_max;
+  if (may_have_run || !takes_requests) {
+    return false;
+  }
+  open_.insert(submission.id);
+  waiters_.push_back({.id = submission.id,
+                      .sequence = std::max(first_, context_.hard_state().position.sequence),
+                      .round = needs_round(submission) ? tracker_.request_round() : Round{},
+                      .kind = Answer::Kind::Unlogged,
+                      .replies = std::move(replies),
+                      .began = context_.now});
+  return true;
+}
+
 /// A deposed leader may not know of its successor, and would read stale data. A majority must
 /// therefore confirm the term after the read was submitted. The leader is one such voter, and a
 /// coordinator that follows this term is another.
@@ -101,7 +122,9 @@ void Leader::execute_queued() {
   if (is_held && queued_.front().id != SubmissionId{}) {
     return;
   }
-  if (journal.tail().bytes_after(std::max(committed(), first_)) > tuning.window_bytes_max) {
+  journal.work().committed = committed();
+  if (journal.tail().bytes_after(std::max(journal.work().committed, first_)) >
+      tuning.window_bytes_max) {
     return;  // The uncommitted entries fill the window.
   }
   assigned_ = context_.hard_state().position.sequence;
@@ -138,6 +161,15 @@ void Leader::execute_queued() {
   journal.begin(context_.now);
 }
 
+std::optional<MemberIndex> Leader::home_of(const Submission& submission) const {
+  return submission.home == context_.id() ? std::nullopt : context_.group.find(submission.home);
+}
+
+void Leader::replicate(const Submission& submission) {
+  const bool is_local = (submission.datacenters & ~own_datacenter()) == 0;
+  tracker_.await(assigned_, home_of(submission), submission.is_bulk && is_local);
+}
+
 Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
                               std::string replies) {
   Waiter& waiter = waiters_.emplace_back(Waiter{.id = submission.id,
@@ -146,17 +178,25 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
                                                 .began = context_.now});
   if (!submission.is_read) {
     waiter.datacenters = submission.datacenters | own_datacenter();
-    waiter.home =
-        submission.home == context_.id() ? std::nullopt : context_.group.find(submission.home);
-    tracker_.await(assigned_, waiter.home,
-                   submission.is_bulk && waiter.datacenters == own_datacenter());
+    waiter.home = home_of(submission);
+    replicate(submission);
   } else {
     waiter.round = needs_round(submission) ? work_round_ : Round{};
     // The store also holds uncommitted writes. A read may have seen them, so it waits for their
-    // commit. Otherwise it could return a value that is later rolled back.
-    waiter.sequence = context_.tuning.has(Safeguard::ReadAfterCommit) ? sequence : 0;
+    // commit. Otherwise it could return a value that is later rolled back. The store knows only
+    // which keys this term has written, so every read also waits for the term's first entry.
+    waiter.sequence =
+        context_.tuning.has(Safeguard::ReadAfterCommit) ? std::max(sequence, first_) : 0;
   }
   return waiter;
+}
+
+void Leader::on_syncing(const Work& work) {
+  for (const Job& job : work.jobs) {
+    if (!job.submission.is_read) {
+      replicate(job.submission);
+    }
+  }
 }
 
 void Leader::on_stored(Work& work) {
@@ -181,6 +221,9 @@ void Leader::on_stored(Work& work) {
       waiter.home_answers = submission.confirms_term && context_.group.majority() <= 2 &&
                             submission.home == submission.id.coordinator &&
                             waiter.datacenters == own_datacenter();
+      if (waiter.home_answers && waiter.home) {
+        tracker_.announce_sync(*waiter.home);
+      }
     }
   }
 }
@@ -195,7 +238,8 @@ void Leader::on_position_request(MemberIndex from, const PositionRequest& reques
 /// this term follows it there. The leader therefore commits nothing before its own first entry.
 Sequence Leader::committed() const {
   const Sequence stored = tracker_.confirmed();
-  KVF_CHECK(stored <= context_.journal.tail().last().sequence);
+  KVF_CHECK(stored <= context_.hard_state().position.sequence ||
+            !context_.tuning.has(Safeguard::CountAfterSync));
   return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
 }
 
@@ -244,7 +288,7 @@ bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
     // An unordered update may have replaced this write on a voter.
     answer(waiter.id, Answer::Kind::Unknown);
   } else if (!coordinator_has_replies) {
-    answer(waiter.id, Answer::Kind::Done, std::move(waiter.replies));
+    answer(waiter.id, waiter.kind, std::move(waiter.replies));
   }
   return true;
 }
@@ -303,7 +347,8 @@ void Leader::step_pause() {
   // The leader answers the open requests before it hands over, for up to half of the pause.
   // Otherwise their retries could find the successor's tail too short, and end with an unknown
   // outcome.
-  if (waiters_.empty() || pause_->end - now <= context_.tuning.pause_max / 2) {
+  const bool is_syncing = assigned_ != context_.hard_state().position.sequence;
+  if ((waiters_.empty() && !is_syncing) || pause_->end - now <= context_.tuning.pause_max / 2) {
     pause_->has_handed_over = true;
     ++context_.counters.leader_handovers;
     if (context_.may_lead) {
@@ -345,13 +390,12 @@ bool Leader::step() {
   step_pause();
   execute_queued();
   const Sequence last = committed();
-  const bool has_begun = context_.hard_state().position.sequence >= first_;
-  if (!has_begun &&
+  if (!has_begun() &&
       stall_since(elected_at_) > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
     return false;
   }
   // Followers can join only with a heartbeat that names an entry of this term.
-  if (has_begun || context_.now - elected_at_ >= context_.tuning.heartbeat_interval) {
+  if (has_begun() || context_.now - elected_at_ >= context_.tuning.heartbeat_interval) {
     tracker_.step(last);
   }
   answer_waiters();

@@ -1,6 +1,7 @@
 // Leader: the role of the replica that orders a range for one term.
 //
 // It executes submissions on its own store first, and holds the replies back until they are safe.
+// It may send an entry while that store's fsync is still running.
 // is_safe_to_answer() decides when a write is acknowledged, and try_answer() sends the answer.
 // Submissions that it has not answered when its term ends are retried by their coordinators.
 //
@@ -25,10 +26,14 @@ class Leader {
 
   /// All messages belong to the leader's term.
   void on_submission(Submission submission);
+  /// As in Replica.
+  bool answer_without_entry(const Submission& submission, std::string replies);
   void on_progress(MemberIndex from, const Progress& progress) {
     tracker_.on_progress(from, progress);
   }
   void on_position_request(MemberIndex from, const PositionRequest& request);
+  /// The entries of `work` are in the tail, but not yet on this replica's disk.
+  void on_syncing(const Work& work);
   void on_stored(Work& work);
   /// Returns false if the replica must step down, because it no longer hears a majority or its
   /// store hangs.
@@ -37,6 +42,8 @@ class Leader {
   LeaderNews news() const;
   const ProgressTracker& tracker() const noexcept { return tracker_; }
   bool is_busy() const;
+  /// Whether its store has the term's first entry, which the followers need in order to join.
+  bool has_begun() const { return context_.hard_state().position.sequence >= first_; }
   /// Whether the other voters have formed a majority without this one for at least `duration`.
   bool is_dispensable(base::Millis duration) const;
   /// Returns the submissions that wait for the store, and so have had no effect.
@@ -51,6 +58,7 @@ class Leader {
     Round round{};                // and this round confirmed.
     std::optional<MemberIndex> home{};
     bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
+    Answer::Kind kind = Answer::Kind::Done;
     std::string replies{};
     base::SteadyTime began{};
 
@@ -75,6 +83,9 @@ class Leader {
     return Datacenters{1} << context_.group.ordering_datacenter;
   }
   bool needs_round(const Submission& submission) const;
+  std::optional<MemberIndex> home_of(const Submission& submission) const;
+  /// Sends the entries so far to the followers that the reply to this write waits for.
+  void replicate(const Submission& submission);
   Waiter& await(const Submission& submission, Sequence sequence, std::string replies);
   void execute_queued();
   Sequence committed() const;

@@ -20,7 +20,8 @@ bool is_sound(const Append& append) {
   const auto is_in_range = [&append](const Entry& entry) {
     return is_sound(entry.position, append.term) && entry.time <= kCounterMax;
   };
-  return std::ranges::all_of(append.entries, is_in_range) &&
+  return append.synced.value_or(0) <= kCounterMax &&
+         std::ranges::all_of(append.entries, is_in_range) &&
          std::ranges::adjacent_find(append.entries, is_broken) == append.entries.end();
 }
 bool is_sound(const ShortAppend& shortened) {
@@ -35,7 +36,7 @@ bool is_sound(const LeaderNews& news) {
   return is_sound(news.position, kTermMax);
 }
 bool is_sound(const Answer& answer) {
-  return answer.kind <= Answer::Kind::StoreLost && is_sound(answer.news);
+  return answer.kind <= Answer::Kind::Unlogged && is_sound(answer.news);
 }
 bool is_sound(const auto& /*message*/) {
   return true;

@@ -42,15 +42,18 @@ struct Heartbeat {
   }
 };
 
-/// From the leader: consecutive entries, or only a new round.
+/// From the leader: consecutive entries, or only a new round or a new `synced`.
 struct Append {
   Term term = 0;
   Round round{};
   Sequence stable = 0;
   std::vector<Entry> entries{};
+  /// The leader has stored the entries up to this one. Without it, the leader has stored all of
+  /// `entries`. It needs protocol 4, and a message that has it must never travel without it.
+  std::optional<Sequence> synced{};
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.round, self.stable, self.entries);
+    return std::tie(self.term, self.round, self.stable, self.entries, self.synced);
   }
 };
 
@@ -190,6 +193,9 @@ struct Answer {
     /// A store has lost its connection while it ran the requests or their effects, and `replies`
     /// has the error. The attempt may still take effect. This kind needs protocol 4.
     StoreLost,
+    /// The replies are valid, but the write has no entry, so any other attempt would run it. This
+    /// kind needs protocol 4.
+    Unlogged,
   };
 
   std::uint64_t number = 0;  // Of the SubmissionId.
@@ -241,7 +247,11 @@ struct ShortAppend {
   Append append{};
   std::vector<Excerpt> excerpts{};  // In the order of the effects.
 
-  static auto fields(auto& self) { return std::tie(self.append, self.excerpts); }
+  /// An optional field must come last.
+  static auto fields(auto& self) {
+    return std::tie(self.append.term, self.append.round, self.append.stable, self.append.entries,
+                    self.excerpts, self.append.synced);
+  }
 };
 
 /// The index of an alternative is the first byte of its encoding.

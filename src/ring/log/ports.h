@@ -5,6 +5,7 @@
 // Threads: that of the replica.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -20,6 +21,8 @@ class Outbox {
   /// Works like send(), but the message does not wait behind entries, requests or replies.
   virtual void send_ahead(NodeId to, const Message& message) { send(to, message); }
   virtual const Grace& grace() const = 0;
+  /// Whether a message that needs protocol 4 would reach `to` now.
+  virtual bool carries_protocol_4(NodeId /*to*/) const { return false; }
 
  protected:
   ~Outbox() = default;
@@ -29,7 +32,8 @@ class Outbox {
 struct Job {
   Submission submission{};
   /// The store fills in the replies, and for a write the effects and a time above all earlier ones.
-  /// A read has the position of the last entry before it.
+  /// A read has the position of the last entry before it. The store may lower that sequence number
+  /// as long as no later entry of this term has changed what the read has seen.
   Entry entry{};
 };
 
@@ -53,6 +57,9 @@ struct Work {
   base::Millis extra_time{0};    // The Storage sets it, as in LogWork.
   /// The entries of this term are committed once the store has them. It is zero for none.
   TermName commits{};
+  Sequence commits_until = kCounterMax;  // That holds only for the entries up to this one.
+  Sequence committed = 0;                // With jobs: no read has to wait for this entry.
+  bool is_in_tail = false;               // The jobs' entries have been added during the fsync.
 
   Outcome outcome = Outcome::Done;
   std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.
@@ -72,7 +79,7 @@ struct Work {
       to.advance(entry);
     }
     if (!entries.empty() && to.position.term == commits.term) {
-      to.commit(commits, to.position.sequence);
+      to.commit(commits, std::min(to.position.sequence, commits_until));
     }
   }
 };
@@ -81,7 +88,9 @@ class Storage {
  public:
   /// Does the work, stores the advanced hard state with it, and ends with Replica::on_stored().
   /// There is one at a time. If the store fails, the owner destroys the replica instead, and makes
-  /// a new one from the stored hard state when the store opens again.
+  /// a new one from the stored hard state when the store opens again. A store that knows the jobs'
+  /// entries before its fsync may fill them in and call Replica::on_syncing(). The work must then
+  /// end as Done with the same entries, unless the store fails.
   virtual void begin(Work& work) = 0;
   /// Whether the jobs of `work`, which has not begun, may write a key that `submission` watches.
   /// Between two begin() calls, `work` only gains jobs.

@@ -71,7 +71,6 @@ void ProgressTracker::step(Sequence committed) {
     wants_round_ = false;
     round_ = round_after(round_);
   }
-  const Sequence last = context_.journal.tail().last().sequence;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
     if (index != context_.self) {
       // The window does not apply to a follower that has all committed entries. One that has
@@ -79,10 +78,59 @@ void ProgressTracker::step(Sequence committed) {
       // them back from a majority, those voters would all start to copy uncommitted writes. The
       // leader limits the uncommitted entries already.
       const bool has_window = committed == 0 || followers_[index].stored < committed;
-      replicate_to(index, followers_[index], context_.group.is_voter(index) ? last : committed,
-                   has_window);
+      const Sequence last = context_.group.is_voter(index) ? last_for_voter(index) : committed;
+      replicate_to(index, followers_[index], last, has_window);
     }
   }
+}
+
+/// Returns the last entry to send. A voter that a reply waits for gets the entries whose fsync is
+/// still running here, so that the two fsyncs overlap. The others get them with a heartbeat, so
+/// that any of them can succeed a leader whose disk hangs.
+Sequence ProgressTracker::last_for_voter(MemberIndex index) const {
+  const FollowerProgress& follower = followers_[index];
+  const Sequence last = context_.journal.tail().last().sequence;
+  const bool is_needed = follower.awaited > synced() || context_.now >= follower.heartbeat_at;
+  if (last == synced() || !is_needed) {
+    return synced();
+  }
+  // A follower without protocol 4 takes every entry for stored on its leader. It would acknowledge
+  // a write that is on one disk only.
+  const bool can_wait = context_.outbox.carries_protocol_4(context_.group.members[index].id) ||
+                        !context_.tuning.has(Safeguard::UnsyncedNeedsProtocol);
+  return can_wait ? last : synced();
+}
+
+/// Whether the end of the leader's fsync needs a message of its own now. Unless a client waits for
+/// that news, it is held back briefly, so that the next entries can carry it.
+bool ProgressTracker::is_sync_news_due(const FollowerProgress& follower) {
+  if (follower.unsynced == 0 || follower.unsynced > synced()) {
+    return false;
+  }
+  if (context_.group.majority() > 2) {
+    return false;  // The follower could conclude nothing from it.
+  }
+  const bool is_due =
+      follower.awaits_sync || context_.now - follower.sent_at >= context_.tuning.spare_interval;
+  is_holding_back_ = is_holding_back_ || !is_due;
+  return is_due;
+}
+
+/// Adds how far the leader has stored, unless the follower can infer that. If the message is lost,
+/// the next heartbeat has the same news.
+void ProgressTracker::add_synced(MemberIndex index, Append& append) {
+  FollowerProgress& follower = followers_[index];
+  const bool has_unsynced = !append.entries.empty() && follower.sent > synced();
+  if (!has_unsynced && follower.unsynced == 0) {
+    return;
+  }
+  if (context_.outbox.carries_protocol_4(context_.group.members[index].id)) {
+    append.synced = synced();
+  }
+  KVF_CHECK(!has_unsynced || append.synced ||
+            !context_.tuning.has(Safeguard::UnsyncedNeedsProtocol));
+  follower.unsynced = follower.sent > synced() ? follower.sent : 0;
+  follower.awaits_sync = false;
 }
 
 bool ProgressTracker::keeps_up(MemberIndex index) const {
@@ -115,14 +163,18 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
     follower.sent_at = now;
   }
   const bool owes_round = std::exchange(follower.sent_round, round_) != round_;
-  if (!append.entries.empty() || (owes_round && context_.group.is_voter(index))) {
+  const bool has_content =
+      !append.entries.empty() || (owes_round && context_.group.is_voter(index));
+  if (has_content || is_sync_news_due(follower)) {
+    add_synced(index, append);
     Message message(std::move(append));
     context_.send(index, message);
     tail.take_back(std::get<Append>(message).entries);
   }
   if (now >= follower.heartbeat_at) {
     follower.heartbeat_at = now + tuning.heartbeat_interval;
-    follower.is_lagging = follower.confirmed < std::exchange(follower.due, last);
+    follower.is_lagging =
+        follower.confirmed < std::exchange(follower.due, std::min(last, synced()));
     // The heartbeat counts entries that are on their way as available, even if the tail has freed
     // them. Otherwise the follower would start a needless copy.
     send_heartbeat(index, can_continue ? std::min(tail.oldest(), follower.stored) : tail.oldest());
@@ -135,7 +187,7 @@ void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
                       .round = round_,
                       .lineage = context_.hard_state().lineage,
                       .oldest = oldest,
-                      .last = context_.journal.tail().last(),
+                      .last = context_.hard_state().position,
                       .time = context_.hard_state().time,
                       .stable = stable(),
                       .provenance = context_.hard_state().provenance};
@@ -166,12 +218,17 @@ Value ProgressTracker::majority_of(Value FollowerProgress::* member, Value own) 
   return highest;
 }
 
+/// The leader counts itself only after its fsync. A crash before that takes the entry away, and the
+/// leader could then win an election together with a voter that has never had it.
 Sequence ProgressTracker::confirmed() const {
-  return majority_of(&FollowerProgress::confirmed, context_.journal.tail().last().sequence);
+  const Sequence own = context_.tuning.has(Safeguard::CountAfterSync)
+                           ? synced()
+                           : context_.journal.tail().last().sequence;
+  return std::min(own, majority_of(&FollowerProgress::confirmed, own));
 }
 
 Sequence ProgressTracker::stable() const {
-  Sequence lowest = context_.journal.tail().last().sequence;
+  Sequence lowest = synced();
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
     lowest = index == context_.self ? lowest : std::min(lowest, followers_[index].stored);
   }

@@ -21,6 +21,10 @@ class ProgressTracker {
     Sequence confirmed = 0;  // It counts for majorities.
     Sequence skipped = 0;    // As in Progress.
     Sequence awaited = 0;    // The entries up to this one are sent without delay.
+    /// The follower was sent this entry before the leader had stored it, and has yet to learn that
+    /// the leader has. It is 0 for none.
+    Sequence unsynced = 0;
+    bool awaits_sync = false;  // It holds back the answers to its own clients until then.
     base::SteadyTime sent_at{};
     Round sent_round{};
     Round confirmed_round{};
@@ -41,7 +45,11 @@ class ProgressTracker {
   /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
   /// `home`.
   void await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk);
-  /// Whether the last step() has held entries back, for at most Tuning::spare_interval.
+  /// Tells the follower at once that the leader has stored what it has sent during its fsync.
+  void announce_sync(MemberIndex index) {
+    followers_[index].awaits_sync = followers_[index].unsynced != 0;
+  }
+  /// Whether the last step() has held a message back, for at most Tuning::spare_interval.
   bool is_holding_back() const noexcept { return is_holding_back_; }
   /// Returns a round that begins after this call, so that no earlier confirmation counts for it.
   Round request_round() noexcept {
@@ -52,7 +60,7 @@ class ProgressTracker {
   /// up to `committed`, so that their reads show none that is later rolled back.
   void step(Sequence committed);
 
-  /// Returns the last entry that a majority of the voters has confirmed.
+  /// Returns the last entry that the leader has stored, and a majority of the voters has confirmed.
   Sequence confirmed() const;
   /// Returns the last entry that all members have stored.
   Sequence stable() const;
@@ -67,6 +75,11 @@ class ProgressTracker {
   bool can_commit() const;
 
  private:
+  /// The last entry that the leader's own store has on its disk.
+  Sequence synced() const noexcept { return context_.hard_state().position.sequence; }
+  Sequence last_for_voter(MemberIndex index) const;
+  bool is_sync_news_due(const FollowerProgress& follower);
+  void add_synced(MemberIndex index, Append& append);
   void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last, bool has_window);
   void send_heartbeat(MemberIndex index, Sequence oldest);
   /// Returns the highest value that a majority of the voters has reached.

@@ -48,8 +48,10 @@ Term Replica::confirmed_term() const {
 std::vector<Sequence> Replica::lags() const {
   std::vector<Sequence> lags;
   for (MemberIndex index = 0; leader_ && index < context_.group.members.size(); ++index) {
+    // A follower may be ahead of the leader's fsync.
     const Sequence last = hard_state().position.sequence;
-    lags.push_back(index == context_.self ? 0 : last - leader_->tracker().of(index).confirmed);
+    const Sequence confirmed = std::min(last, leader_->tracker().of(index).confirmed);
+    lags.push_back(index == context_.self ? 0 : last - confirmed);
   }
   return lags;
 }
@@ -222,6 +224,21 @@ void Replica::handle(MemberIndex from, Vote& vote) {
   elector_.on_message(from, vote);
 }
 
+bool Replica::answer_without_entry(const Submission& submission, std::string replies,
+                                   base::SteadyTime now) {
+  context_.now = now;
+  return leader_ && submission.term == hard_state().term &&
+         leader_->answer_without_entry(submission, std::move(replies));
+}
+
+void Replica::on_syncing(base::SteadyTime now) {
+  context_.now = now;
+  KVF_CHECK(sends_unsynced());
+  if (leader_) {
+    leader_->on_syncing(context_.journal.publish(now));
+  }
+}
+
 void Replica::on_stored(base::SteadyTime now) {
   context_.now = now;
   Work& work = context_.journal.end(now);
@@ -273,7 +290,7 @@ void Replica::step(base::SteadyTime now) {
     context_.outbox.send(context_.id(), news());
   }
   if (leader_) {
-    sent_end_ = hard_state().position;
+    sent_end_ = context_.journal.tail().last();
     guard_.lead(leader_->tracker().confirmed(), leader_->tracker().stable());
   }
   if (leader_ && !leader_->step()) {

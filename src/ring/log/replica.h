@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "ring/log/commit_guard.h"
@@ -37,6 +38,13 @@ class Replica {
 
   /// `message` has passed parse_message(). Answer and LeaderNews are for the Submitter instead.
   void on_message(NodeId from, Message message, base::SteadyTime now);
+  /// Answers a write that the caller knows to have no effect on the data of the stored entries.
+  /// Returns false if `submission` must go through on_message() instead.
+  bool answer_without_entry(const Submission& submission, std::string replies,
+                            base::SteadyTime now);
+  /// The store has filled in the entries of its jobs, and is waiting for its fsync. It may call
+  /// this only while sends_unsynced().
+  void on_syncing(base::SteadyTime now);
   void on_stored(base::SteadyTime now);
   /// The copy has kept no unordered write that is later than `unordered_time`.
   void on_copied(std::uint64_t unordered_time);
@@ -88,6 +96,10 @@ class Replica {
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }
   bool is_leader() const noexcept { return leader_.has_value(); }
+  /// Whether it leads voters that could store an entry while its own fsync runs.
+  bool sends_unsynced() const {
+    return leader_ && leader_->has_begun() && context_.group.majority() > 1;
+  }
   /// Whether it needs a step() after Tuning::spare_interval.
   bool is_holding_back() const { return leader_ && leader_->tracker().is_holding_back(); }
   LeaderNews news() const;
@@ -126,8 +138,8 @@ class Replica {
   /// that refuses writes would only depose the leader.
   Ticket handover_probe_{};
   base::SteadyTime handover_end_{};
-  /// The position at the replica's last step as the leader, unless it has followed since. No later
-  /// entry has left this node.
+  /// The end of the tail at the replica's last step as the leader, unless it has followed since.
+  /// No later entry has left this node.
   std::optional<Position> sent_end_;
 };
 

@@ -41,7 +41,10 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     return;
   }
   Open& open = found->second;
-  if (answer.kind == Answer::Kind::Done) {
+  // Replies without an entry count only if no other attempt is open. The log could not recognize
+  // that one as a retry, so it might pop an element that no client receives.
+  const bool is_alone = open.attempts == 1 || !tuning_.has(Safeguard::UnloggedOnlyAlone);
+  if (answer.kind == Answer::Kind::Done || (answer.kind == Answer::Kind::Unlogged && is_alone)) {
     finish(found, {.kind = Outcome::Kind::Done, .replies = std::move(answer.replies)});
     return;
   }
@@ -62,6 +65,8 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
     // The answers to earlier attempts may still be on their way, and would settle the outcome.
     open.was_too_old = open.attempts != 0;
     open.resend_at = open.was_too_old ? now + tuning_.heartbeat_interval : now;
+  } else if (answer.kind == Answer::Kind::Unlogged) {
+    open.resend_at = now;  // The leader gives the next attempt an entry.
   } else if (answer.news.leader == 0 && answer.news.position.term >= news_.position.term) {
     news_.leader = 0;
   }

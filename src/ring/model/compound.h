@@ -47,6 +47,11 @@ struct Transaction {
   static auto fields(auto& self) { return std::tie(self.watched, self.parts); }
 };
 
+/// The Attempt::queue of a stream's consumer group is this and the group's name.
+inline constexpr std::string_view kGroupQueuePrefix = "group ";
+/// One of the two replies of a command that has found nothing.
+inline constexpr std::string_view kNullArrayMiss = "*-1\r\n";
+
 /// A blocking command in a form that does not block. Engine::submit() repeats it whenever its turn
 /// has come, until it finds something or until Engine::end_wait().
 struct Attempt {
@@ -63,8 +68,16 @@ struct Attempt {
 
   /// Whether the request goes on waiting after this reply.
   bool is_miss(std::string_view reply) const noexcept {
-    return reply == "*-1\r\n" || reply == "$-1\r\n" ||
+    return is_null(reply) ||
            (is_repeated && outlasts_wrong_type && reply.starts_with("-WRONGTYPE"));
+  }
+  /// Whether this reply proves that the awaited keys do not exist. A stream can exist, and have
+  /// nothing for a reader.
+  bool proves_absence(std::string_view reply) const noexcept {
+    return is_null(reply) && !queue.empty() && !queue.starts_with(kGroupQueuePrefix);
+  }
+  static bool is_null(std::string_view reply) noexcept {
+    return reply == kNullArrayMiss || reply == "$-1\r\n";
   }
   static auto fields(auto& self) {
     return std::tie(self.ticket, self.queue, self.awaited_keys, self.outlasts_wrong_type,

@@ -46,6 +46,11 @@ enum class Safeguard : std::uint8_t {
   CurrentVoters,
   StoredReplies,
   RetryWithinTail,
+  UnloggedOnlyAlone,
+  CountAfterSync,
+  AnswerAfterSync,
+  CommitAfterSync,
+  UnsyncedNeedsProtocol,
   // Of its surroundings.
   SkipContained,
   FetchOnMismatch,

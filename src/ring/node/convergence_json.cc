@@ -75,6 +75,7 @@ void visit_fields(Visitor& visit, convergence::Counters& counters) {
   visit.if_present("log_copies", counters.log_copies);
   visit.if_present("log_gaps", counters.log_gaps);
   visit.if_present("stored_replies", counters.stored_replies);
+  visit.if_present("unlogged_waits", counters.unlogged_waits);
   visit.if_present("refills", counters.refills);
 }
 

@@ -11,6 +11,7 @@ add_executable(convergence_sim_test
   fake_store_doubt.cc
   fake_store_log.cc
   fake_store_pieces.cc
+  fake_store_sync.cc
   faults.cc
   forks.cc
   history.cc
@@ -50,7 +51,8 @@ add_executable(convergence_sim_test
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc
-  urgent_purge_test.cc)
+  urgent_purge_test.cc
+  waits_test.cc)
 kvferry_batched(convergence_sim_test)
 target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(convergence_sim_test PRIVATE ${sim_options})

@@ -116,6 +116,15 @@ void Clients::finish_compound(Request& request, const OperationResult& result) {
                                                                 : "compound requests not executed";
   } else if (request.command.is_blocking()) {
     event = result.reply == kMissReply ? "waits timed out" : "waits served";
+    if (result.reply == kMissReply) {
+      // A leader may know the reply without its store. The keys must have been absent all the same.
+      const std::vector<Entry> absent(request.command.keys.size());
+      cluster_.ledger().executions[request.command.element].push_back({.unix_ms = run_.unix_ms(),
+                                                                       .before = absent,
+                                                                       .after = absent,
+                                                                       .reply = result.reply,
+                                                                       .is_logged = true});
+    }
   } else if (request.watch != nullptr) {
     request.is_rejected = result.reply.empty();
     event = request.is_rejected ? "watched transactions aborted" : "watched transactions done";

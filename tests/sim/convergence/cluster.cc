@@ -135,6 +135,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.protocol = protocol;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
+  machine.server.sync_time = layout_.sync_time;
   machine.server.piece_bytes = layout_.piece_bytes;
   machine.server.limits.is_nearly_full = layout_.are_stores_nearly_full;
   machine.server.clock_offset_ms =

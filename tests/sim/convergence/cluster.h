@@ -24,6 +24,7 @@ struct Layout {
   bool keeps_records = true;
   std::size_t piece_bytes = 0;
   bool stores_reorder = false;
+  base::Micros sync_time{};             // As in StoreServer.
   std::size_t members_max = 6;          // No node joins a ring of this size.
   bool are_stores_nearly_full = false;  // Their tombstones then need an urgent purge.
   bool has_even_tokens = false;         // Otherwise they are random.

@@ -135,12 +135,25 @@ void FakeStore::execute_call(std::uint64_t id) {
   if (found == calls_.end() || connection_ != Connection::Open || meets_damage(*found->second)) {
     return;
   }
+  if (unsynced_) {
+    unsynced_->held_calls.push_back(id);
+    return;
+  }
   Call& call = *found->second;
   call.execute();
   call.is_executed = true;
   if (connection_ != Connection::Open) {
     return;  // The call has broken the connection.
   }
+  if (unsynced_) {
+    begin_sync(*unsynced_, id);
+  } else {
+    complete_soon(id);
+  }
+}
+
+void FakeStore::complete_soon(std::uint64_t id) {
+  const Call& call = *calls_.at(id);
   base::SteadyTime time = run_.now() + latency();
   for (unsigned stripe = 0; stripe < kStripeCount; ++stripe) {
     if ((call.stripes >> stripe & 1) != 0) {
@@ -178,6 +191,7 @@ void FakeStore::disconnect() {
     return;
   }
   connection_ = Connection::Broken;
+  interrupt_sync();
   for (const auto& [id, call] : calls_) {
     if (!call->is_executed) {
       if (run_.chance(0.5)) {
@@ -197,6 +211,9 @@ void FakeStore::disconnect() {
 }
 
 void FakeStore::abandon() {
+  if (lost_unsynced_at_ == run_.now()) {
+    run_.count("leaders crashed between sending and syncing");
+  }
   calls_.clear();
 }
 
@@ -411,7 +428,9 @@ void FakeStore::submit_work(const LogWork& work, Done<Result> done,
 }
 
 void FakeStore::execute(const LogWork& work, Done<LogExecuted> done) {
-  submit_work<LogRequest>(work, std::move(done), &FakeStore::execute_now);
+  const bool reports_early = work.sync_listener != nullptr && server_.sync_time.count() != 0;
+  submit_work<LogRequest>(work, std::move(done),
+                          reports_early ? &FakeStore::execute_unsynced : &FakeStore::execute_now);
 }
 
 void FakeStore::apply(const LogWork& work, Done<LogApplied> done) {

@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "ring/model/batch.h"
 #include "ring/model/store.h"
@@ -56,6 +58,9 @@ struct StoreServer {
   bool is_slow = false;
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   double stall_chance = 0;      // Of each call, and again of its reply.
+  /// Unless it is 0, a leader's work is reported before an fsync that takes about this long.
+  base::Micros sync_time{};
+  double unsynced_loss_chance = 0.7;  // If the connection or the process ends meanwhile.
   // Of store_faults.h.
   std::uint16_t damaged_stripes = 0;
   std::string unreadable_key{};  // The store stays open, and rejects each load of this key.
@@ -102,6 +107,9 @@ class FakeStore final : public Store {
             Done<Inspection> done) override;
   void write(const Write& write, Done<Written> done) override;
   bool may_write_other_keys(std::string_view command) const override;
+  bool may_read_other_keys(std::string_view command) const override;
+  std::optional<std::int64_t> added_elements(std::string_view command) const override;
+  std::uint64_t fingerprint_of(std::string_view command) const override;
   std::optional<std::string> replay_form(std::string_view command,
                                          std::string_view reply) const override;
   void execute(const LogWork& work, Done<LogExecuted> done) override;
@@ -145,6 +153,15 @@ class FakeStore final : public Store {
   template <typename Result, typename Action>
   struct TypedCall;
   struct OwnedWrite;
+  /// A leader's work whose fsync is running. The server's image does not have it yet.
+  struct Unsynced {
+    LogWork work{};
+    LogExecuted executed{};
+    std::map<std::string, Entry> entries{};
+    std::uint64_t call = 0;
+    bool is_reported = false;
+    std::vector<std::uint64_t> held_calls{};
+  };
 
   template <typename Result, typename Action>
   void submit(Stripes stripes, std::span<const std::string> changed_keys, Done<Result> done,
@@ -154,6 +171,7 @@ class FakeStore final : public Store {
                    Result (FakeStore::*action)(const LogWork&));
   void enqueue(std::unique_ptr<Call> call);
   void execute_call(std::uint64_t id);
+  void complete_soon(std::uint64_t id);
   void complete(std::uint64_t id, bool has_failed);
   void fail_outstanding();
   void try_to_open();
@@ -183,6 +201,13 @@ class FakeStore final : public Store {
   bool is_too_large(std::string_view command, const LogWork& work) const;
   Done<Loaded> delay_load(Done<Loaded> done);
 
+  // These model the fsync of a durable store.
+  LogExecuted execute_unsynced(const LogWork& work);
+  void begin_sync(Unsynced& unsynced, std::uint64_t id);
+  void end_sync(std::uint64_t id);
+  void interrupt_sync();
+  void store_synced(const Unsynced& unsynced);
+
   static bool changes_keys(const LogWork& work);
   LogExecuted execute_now(const LogWork& work);
   void execute_request(const LogRequest& request, const Version& version, bool is_refused,
@@ -206,6 +231,8 @@ class FakeStore final : public Store {
   std::set<std::uint64_t> busy_slots_;
   std::size_t changing_slots_ = 0;
   std::map<std::string, Entry> staged_;
+  std::optional<Unsynced> unsynced_;
+  std::optional<base::SteadyTime> lost_unsynced_at_;
   std::vector<Entry> snapshots_;
   struct StagedValue {
     std::string bytes{};

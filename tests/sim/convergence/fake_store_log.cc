@@ -74,6 +74,35 @@ void StoreImage::set_hard_state(std::uint64_t slot, std::string_view bytes) {
   }
 }
 
+bool FakeStore::may_read_other_keys(std::string_view command) const {
+  Command decoded;
+  if (!decode(command, decoded)) {
+    return true;
+  }
+  run_.count("reads beside uncommitted entries");
+  return false;
+}
+
+std::optional<std::int64_t> FakeStore::added_elements(std::string_view command) const {
+  Command decoded;
+  if (!decode(command, decoded)) {
+    return std::nullopt;
+  }
+  if (decoded.is_append()) {
+    return 1;
+  }
+  // The effect of a pop from several keys does not show which one has lost an element.
+  const bool pops_one_key = decoded.kind == Command::Kind::Pop && decoded.keys.size() == 1;
+  return pops_one_key ? std::optional<std::int64_t>(-1) : std::nullopt;
+}
+
+std::uint64_t FakeStore::fingerprint_of(std::string_view command) const {
+  Command decoded;
+  KVF_CHECK(decode(command, decoded));
+  decoded.element = 0;  // It only names the request.
+  return hash_bytes(encode(decoded));
+}
+
 bool FakeStore::changes_keys(const LogWork& work) {
   return std::ranges::any_of(work.steps, [](const LogStep& step) {
     return !step.version.is_zero() && !step.bytes.empty();
@@ -121,6 +150,10 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
   if (!execution.has_changed() && !command.is_overwrite()) {
     run_.count(command.is_read() ? "logged reads" : "updates without an effect");
     return;
+  }
+  const auto has_effects = [](const LogExecuted::Step& one) { return !one.effects.empty(); };
+  if (command.is_blocking() && std::ranges::any_of(executed.steps, has_effects)) {
+    run_.count("pops in the batch of another write");
   }
   append_effect(step.effects, command, execution);
   for (std::size_t i = 0; i < command.keys.size(); ++i) {

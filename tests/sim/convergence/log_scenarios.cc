@@ -38,6 +38,26 @@ void depose_leader(LogStage& stage) {
   stage.elect(1);
 }
 
+std::string crash_before_sync(std::uint64_t seed, Layout layout) {
+  layout.settings.log.stall_timeout = Millis(20'000);
+  LogStage stage(seed, layout);
+  StoreServer& server = stage.node(0).server;
+  server.sync_time = Millis(4'000);
+  server.unsynced_loss_chance = 1;
+  stage.drops = [](const Sent& sent) { return has_entries(sent) && sent.to == 2; };
+  stage.send(1, Kind::Append);
+  stage.run_for(2 * kExchangeTime);
+  stage.only_candidate = 0;
+  stage.isolate(1);
+  stage.cluster.kill(stage.node(0));
+  server.sync_time = {};
+  stage.drops = {};
+  stage.cluster.start(stage.node(0));
+  stage.elect(0);
+  stage.ask(0, Kind::Append);
+  return stage.finish();
+}
+
 }  // namespace
 
 std::string run_rival_candidates(std::uint64_t seed, Safeguard removed) {
@@ -199,6 +219,47 @@ std::string run_write_without_witness(std::uint64_t seed, Safeguard removed) {
   stage.run_for(Millis(6'000));
   stage.send(2, Kind::Get);
   stage.run_for(kExchangeTime);
+  return stage.finish();
+}
+
+std::string run_crash_before_sync(std::uint64_t seed, Safeguard removed) {
+  return crash_before_sync(seed, patient_layout(removed));
+}
+
+std::string run_crash_beside_old_followers(std::uint64_t seed, Safeguard removed) {
+  Layout layout = patient_layout(removed);
+  layout.settings.protocol = kListProtocol;
+  return crash_before_sync(seed, layout);
+}
+
+std::string run_late_repeat_of_a_pop(std::uint64_t seed, Safeguard removed) {
+  LogStage stage(seed, patient_layout(removed));
+  const auto block = [&stage] {
+    return stage.simulation.clients().block(stage.node(1),
+                                            {.kind = Kind::Pop, .keys = {LogStage::key('a')}},
+                                            ring::Consistency::DcQuorum);
+  };
+  Clients::end_wait(*block());
+  stage.run_for(kExchangeTime);
+
+  // The answer arrives after the repetition has left, and the repetition arrives after the push.
+  const Millis repeat_time = LogTuning().resubmit_interval;
+  int answers = 0;
+  int submissions = 0;
+  stage.hook = [&](Transmission& message) {
+    const std::optional<LogFrame> frame = message.log_frame();
+    if (frame && std::holds_alternative<log::Answer>(frame->message) && ++answers == 1) {
+      message.delay += repeat_time + (kExchangeTime / 2);
+    }
+    if (frame && std::holds_alternative<log::Submission>(frame->message) && ++submissions == 2) {
+      message.delay += 2 * kExchangeTime;
+    }
+  };
+  const Clients::Request* const waiter = block();
+  stage.run_for(repeat_time + kExchangeTime);
+  stage.send(0, Kind::Append);
+  stage.run_for(4 * kExchangeTime);
+  Clients::end_wait(*waiter);
   return stage.finish();
 }
 

@@ -24,6 +24,13 @@ std::string run_forgotten_term(std::uint64_t seed, Safeguard removed);
 std::string run_forgotten_vote(std::uint64_t seed, Safeguard removed);
 /// Of the two replicas with a write, one loses its store and the other one stops for a while.
 std::string run_write_without_witness(std::uint64_t seed, Safeguard removed);
+/// A leader crashes during the fsync of an entry that one follower has stored, and is elected
+/// again.
+std::string run_crash_before_sync(std::uint64_t seed, Safeguard removed);
+/// The same happens in a ring without protocol 4.
+std::string run_crash_beside_old_followers(std::uint64_t seed, Safeguard removed);
+/// A pop has missed without an entry, and its repetition reaches the leader after a push.
+std::string run_late_repeat_of_a_pop(std::uint64_t seed, Safeguard removed);
 /// A follower's store has lost a value, as it does when its clock jumps ahead.
 std::string run_missed_effect(std::uint64_t seed, Safeguard removed);
 /// A client in another datacenter updates a key whose overwrite has not reached the leader.

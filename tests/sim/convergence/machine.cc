@@ -127,6 +127,7 @@ void Process::add_statistics(const Report& report) {
   run_.count("log copies", counters.log_copies);
   run_.count("log gaps", counters.log_gaps);
   run_.count("retries answered from the log", counters.stored_replies);
+  run_.count("waits without an entry", counters.unlogged_waits);
   if (counters.malformed_messages > 0) {
     run_.fail(machine_.node.name + " has received a message that it takes for malformed");
   }

@@ -20,6 +20,7 @@ using base::Millis;
 using ring::Consistency;
 
 constexpr Millis kDuelLength{500};
+constexpr Millis kDurableSyncTime{3};
 constexpr std::uint64_t kSeedsPerNearlyFullRing = 5;
 
 void shrink_some_limits(Run& run, LogTuning& tuning) {
@@ -54,6 +55,9 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   }
   layout.keeps_records = run.chance(0.75);
   layout.stores_reorder = run.chance(0.5);
+  if (layout.keeps_records && !layout.stores_reorder) {
+    layout.sync_time = kDurableSyncTime;
+  }
   layout.piece_bytes = run.one_of<std::size_t>({0, 0, 8, 24});
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
@@ -367,7 +371,12 @@ class RandomRun {
     for (std::size_t count = run_.below(4); count > 0; --count) {
       run_.world().after(run_.up_to(kDuelLength), [this] { inject_fault(); });
     }
-    duel(random_trap(run_, any_fault(), true));
+    const bool crashes_senders = cluster_.layout().sync_time.count() != 0 && run_.chance(0.5);
+    duel(crashes_senders ? Trap{.fault = Fault::NodeRestart,
+                                .fault_duration_max = Millis(run_.one_of({10, 300})),
+                                .type = MessageType::Log,
+                                .log_message = log::Message(log::Append{}).index()}
+                         : random_trap(run_, any_fault(), true));
   }
 
   /// Lets two leaders compete for one key, while replicas restart just after a promise.

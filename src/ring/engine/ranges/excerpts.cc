@@ -47,8 +47,10 @@ std::optional<log::ShortAppend> Excerpts::shorten(const log::Append& append, Nod
   if (std::ranges::none_of(append.entries, has_excerpts)) {
     return std::nullopt;
   }
-  log::ShortAppend shortened{
-      .append = {.term = append.term, .round = append.round, .stable = append.stable}};
+  log::ShortAppend shortened{.append = {.term = append.term,
+                                        .round = append.round,
+                                        .stable = append.stable,
+                                        .synced = append.synced}};
   std::vector<log::Entry>& entries = shortened.append.entries;
   for (const log::Entry& entry : append.entries) {
     std::string rest;

@@ -31,8 +31,14 @@ bool is_data(const log::Message& message) {
 }
 
 bool needs_tail_protocol(const log::Message& message) {
+  if (const auto* const append = std::get_if<log::Append>(&message)) {
+    return append->synced.has_value();
+  }
+  if (const auto* const shortened = std::get_if<log::ShortAppend>(&message)) {
+    return shortened->append.synced.has_value();
+  }
   const auto* const answer = std::get_if<log::Answer>(&message);
-  return answer != nullptr && answer->kind == log::Answer::Kind::StoreLost;
+  return answer != nullptr && answer->kind >= log::Answer::Kind::StoreLost;
 }
 
 bool offers_tail(const NodeContext& node, NodeId id) {
@@ -134,6 +140,13 @@ bool LogTransport::is_reachable() const {
            const Peer* const peer = node_.peers.find(id);
            return peer != nullptr && peer->has_connected;
          });
+}
+
+bool LogTransport::carries_protocol_4(NodeId to) const {
+  if (node_.settings.protocol < kTailProtocol) {
+    return false;
+  }
+  return to == node_.self() || (offers_tail(node_, to) && offers_tail(node_, next_hop(to)));
 }
 
 /// Returns `to` itself, a member that can relay a message to it, or 0 if there is neither.
@@ -267,15 +280,20 @@ void LogTransport::wake() {
 }
 
 void LogTransport::pump() {
+  coordinator_.pump();
   do {
-    coordinator_.pump();
     delivering_.swap(local_);
     for (LogFrame& frame : delivering_) {
       deliver(std::move(frame));
     }
     delivering_.clear();
-    replicas_.pump();
     coordinator_.pump();
+    // The replicas step once this node has no more messages for itself, so that a waiter that a
+    // push has called can join the batch of that push.
+    if (local_.empty()) {
+      replicas_.pump();
+      coordinator_.pump();
+    }
   } while (!local_.empty());
   is_awake_ = false;
 }

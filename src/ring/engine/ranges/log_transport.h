@@ -55,6 +55,8 @@ class LogTransport {
   std::vector<NodeId> unreached() const;
   /// Whether other members connect to this node, which they need to send it messages.
   bool is_reachable() const;
+  /// Whether this node, `to` and any relay between them offer protocol 4.
+  bool carries_protocol_4(NodeId to) const;
 
  private:
   bool is_prompt(NodeId id) const;

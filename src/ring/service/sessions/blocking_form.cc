@@ -7,6 +7,7 @@
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/waiting.h"
 #include "core/protocol/resp/words.h"
+#include "ring/model/compound.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
@@ -60,7 +61,7 @@ BlockingForm::BlockingForm(const redis::Request& request)
     error = kUnknownBlockingError;
   }
   if (id == Id::Xreadgroup) {
-    queue.append("group ").append(consumer_group_of(words));
+    queue.append(kGroupQueuePrefix).append(consumer_group_of(words));
     polls = std::ranges::any_of(words,
                                 [](std::string_view word) { return resp::is_word(word, "claim"); });
   } else if (id != Id::Xread) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -58,7 +59,12 @@ class FakeNode final : private Outbox, private Storage {
 
   Replica& replica() { return replica_; }
   void step(base::SteadyTime now) {
-    if (work_ != nullptr && !is_stalled) {
+    if (work_ != nullptr && reports_syncs && !work_->is_in_tail && replica_.sends_unsynced()) {
+      for (auto& [submission, entry] : work_->jobs) {
+        entry.replies = submission.requests;
+      }
+      replica_.on_syncing(now);
+    } else if (work_ != nullptr && !is_stalled) {
       store(*std::exchange(work_, nullptr));
       replica_.on_stored(now);
     }
@@ -77,6 +83,9 @@ class FakeNode final : private Outbox, private Storage {
   bool is_stalled = false;            // The store finishes no work.
   bool is_full = false;  // The store rejects all work, and replies "OOM" to each request.
   bool is_copying = false;
+  bool reports_syncs = false;  // The store reports a leader's entries before it finishes the work.
+  NodeId old_peer = 0;         // It lacks protocol 4.
+  std::optional<Sequence> read_sees;                 // The last entry on which each read depends.
   Work::Outcome next_outcome = Work::Outcome::Done;  // Of the next work that has entries.
   std::uint64_t ahead_time = 0;                      // As in Work.
   std::size_t most_jobs = 0;                         // In one work.
@@ -84,6 +93,7 @@ class FakeNode final : private Outbox, private Storage {
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
   const Grace& grace() const override { return busy; }
+  bool carries_protocol_4(NodeId to) const override { return to != old_peer; }
   void begin(Work& work) override { work_ = &work; }
   void copy(NodeId /*leader*/, std::uint64_t /*time*/) override { is_copying = true; }
   void forget_leader() override { is_copying = false; }
@@ -103,6 +113,9 @@ class FakeNode final : private Outbox, private Storage {
     }
     for (auto& [submission, entry] : work.jobs) {
       entry.replies = submission.requests;
+      if (submission.is_read && read_sees) {
+        entry.position.sequence = *read_sees;
+      }
       if (!submission.requests.empty()) {
         executed.push_back(submission.requests);
       }

@@ -71,6 +71,17 @@ TEST(LogSubmitter, ARetryKeepsTheIdAndThePositionOfTheFirstAttempt) {
   EXPECT_EQ(coordinator.attempts[1].after, (Position{1, 5}));
 }
 
+TEST(LogSubmitter, AnAnswerWithoutAnEntryCountsOnlyIfNoOtherAttemptIsOpen) {
+  Coordinator coordinator;
+  coordinator.submit();
+  coordinator.hear_of(1, {1, 5});
+  coordinator.wait_for_retry();
+  coordinator.receive(Answer::Kind::Unlogged);
+  EXPECT_FALSE(coordinator.client->outcome.has_value());
+  coordinator.receive(Answer::Kind::Unlogged);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::Done);
+}
+
 TEST(LogSubmitter, ThePositionMovesOnOnceEveryAttemptHasBeenRefused) {
   Coordinator coordinator;
   coordinator.submit();

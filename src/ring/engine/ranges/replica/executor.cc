@@ -44,8 +44,10 @@ Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot
       generation_(node.state.generation()),
       waitlist_(waitlist) {}
 
-void Executor::run(log::Work& work, bool is_forced, base::Callback<void()> done) {
+void Executor::run(log::Work& work, bool is_forced, SyncListener* listener,
+                   base::Callback<void()> done) {
   work_ = &work;
+  listener_ = listener;
   if (std::exchange(noted_jobs_, 0) != 0) {
     written_.clear();
     writes_unnamed_keys_ = false;
@@ -238,17 +240,54 @@ void Executor::execute(base::Callback<void()> done) {
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
                        .peer_item_bytes_max = lower_peer_limit(node_),
-                       .extra_time = work.extra_time},
+                       .extra_time = work.extra_time,
+                       .sync_listener = listener_},
                       [this, done = std::move(done)](LogExecuted&& executed) mutable {
                         on_executed(std::move(executed));
                         done();
                       });
 }
 
+const log::Work& Executor::fill_entries(const LogExecuted& executed) {
+  KVF_CHECK(executed.outcome == StoreOutcome::Done && executed.steps.size() == work_->jobs.size());
+  for (std::size_t i = 0; i < executed.steps.size(); ++i) {
+    const LogExecuted::Step& step = executed.steps[i];
+    auto& [submission, entry] = work_->jobs[i];
+    if (!submission.is_read) {
+      entry.effects = step.effects;
+      entry.replies =
+          submission.is_compound ? fold(submission.requests, step.replies) : step.replies;
+    }
+  }
+  return *work_;
+}
+
+/// Returns the last entry that may have changed the replies of a job that only reads. A script, or
+/// a command without keys, may have seen any entry before it.
+log::Sequence Executor::last_entry_seen(const log::Job& read, const LogStep& step) {
+  const log::Sequence before = read.entry.position.sequence;
+  log::Sequence last = 0;
+  const auto add_keys = [&] {
+    for (const std::string_view key : request_.keys) {
+      last = std::max(last, last_writes_.of(key));
+    }
+  };
+  for (Decoder requests(step.bytes); last < before && requests.get(request_);) {
+    last = node_.store.may_read_other_keys(request_.command) ? before : last;
+    add_keys();
+  }
+  // The store has not seen the watched keys.
+  if (read.submission.has_watched_keys) {
+    for_each_in(read.submission.requests, request_, add_keys);
+  }
+  return std::min(last, before);
+}
+
 void Executor::on_executed(LogExecuted executed) {
   const bool is_done = executed.outcome == StoreOutcome::Done;
   KVF_CHECK(!is_done || executed.steps.size() == work_->jobs.size());
-  const auto note = [this](const Version& version) {
+  const auto note = [this](const Version& version, log::Sequence sequence) {
+    last_writes_.note(effect_, sequence);
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written) {
         replica_.note_logged(key.name, key.version, version);
@@ -261,7 +300,11 @@ void Executor::on_executed(LogExecuted executed) {
     auto& [submission, entry] = work_->jobs[i];
     entry.replies = std::move(executed.steps[i].replies);
     entry.effects = std::move(executed.steps[i].effects);
-    for_each_in(entry.effects, effect_, [&] { note(steps_[i].version); });
+    log::Sequence& sequence = entry.position.sequence;
+    for_each_in(entry.effects, effect_, [&] { note(steps_[i].version, sequence); });
+    if (is_done && submission.is_read && sequence > work_->committed) {
+      sequence = last_entry_seen(work_->jobs[i], steps_[i]);
+    }
     if (submission.is_compound) {
       entry.replies = fold(submission.requests, entry.replies);
       waitlist_.on_executed(submission, entry.replies);

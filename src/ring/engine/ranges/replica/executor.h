@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "ring/engine/ranges/replica/absent_keys.h"
+#include "ring/engine/ranges/replica/last_writes.h"
 #include "ring/engine/ranges/replica/waitlist.h"
 #include "ring/log/ports.h"
 #include "ring/model/store.h"
@@ -33,8 +34,10 @@ class Executor {
            Waitlist& waitlist);
 
   /// Fills in the entries and the outcome of `work`, and calls `done` after this has returned. The
-  /// outcome means nothing if the store has closed.
-  void run(log::Work& work, bool is_forced, base::Callback<void()> done);
+  /// outcome means nothing if the store has closed. `listener` is as in LogWork.
+  void run(log::Work& work, bool is_forced, SyncListener* listener, base::Callback<void()> done);
+  /// Fills in the entries of the present work's writes from what its listener has received.
+  const log::Work& fill_entries(const LogExecuted& executed);
 
   /// As in log::Storage.
   bool may_write_watched(const log::Work& work, const log::Submission& submission);
@@ -49,6 +52,7 @@ class Executor {
   std::string fold_one(const LogRequest& request, Decoder& replies) const;
   void execute(base::Callback<void()> done);
   void on_executed(LogExecuted executed);
+  log::Sequence last_entry_seen(const log::Job& read, const LogStep& step);
 
   NodeContext& node_;
   LocalReplica& replica_;
@@ -57,6 +61,7 @@ class Executor {
   std::uint64_t generation_;
   Waitlist& waitlist_;
   AbsentKeys absent_;
+  LastWrites last_writes_;
 
   // Of the first jobs of the next work.
   std::size_t noted_jobs_ = 0;
@@ -66,6 +71,7 @@ class Executor {
   // Of the present work.
   log::Work* work_ = nullptr;
   bool is_forced_ = false;
+  SyncListener* listener_ = nullptr;
   std::vector<std::string> watched_;  // Sorted.
   std::vector<KeyState> states_;      // Of `watched_`.
   std::deque<std::string> flattened_;
@@ -74,6 +80,7 @@ class Executor {
   std::string hard_state_bytes_;
   std::string provisional_bytes_;
   Effect effect_;
+  LogRequest request_;
 };
 
 }  // namespace kvferry::convergence

@@ -1,6 +1,7 @@
 #include "ring/engine/ranges/replica/range_replica.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "ring/engine/ranges/founding/stored_replicas.h"
@@ -52,16 +53,35 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
            *this, *this, node.counters, node.environment.now()),
       applier_(node, collaborators.replica, collaborators.unrepairable, config_.ballot, slot_,
                std::move(on_fetched)),
-      waitlist_(
-          [this](NodeId coordinator, std::uint64_t ticket) {
-            send(coordinator, log::Turn{ticket});
-            return coordinator == node_.self() || node_.peers.is_responsive(coordinator);
-          },
-          [this](log::Submission&& submission) {
-            const NodeId from = submission.id.coordinator;
-            log_.on_message(from, std::move(submission), node_.environment.now());
-          }),
+      waitlist_(waitlist_ports()),
       executor_(node, collaborators.replica, config_.ballot, slot_, waitlist_) {}
+
+Waitlist::Ports RangeReplica::waitlist_ports() {
+  return {.self = node_.self(),
+          .call =
+              [this](NodeId coordinator, std::uint64_t ticket) {
+                send(coordinator, log::Turn{ticket});
+                return coordinator == node_.self() || node_.peers.is_responsive(coordinator);
+              },
+          .admit =
+              [this](log::Submission&& submission) {
+                const NodeId from = submission.id.coordinator;
+                log_.on_message(from, std::move(submission), node_.environment.now());
+              },
+          .answer_miss = std::bind_front(&RangeReplica::answer_miss, this),
+          .fingerprint_of = std::bind_front(&Store::fingerprint_of, &node_.store),
+          .added_elements = std::bind_front(&Store::added_elements, &node_.store)};
+}
+
+bool RangeReplica::answer_miss(const log::Submission& submission, const Attempt& attempt) {
+  if (!carries_protocol_4(submission.id.coordinator) ||
+      !log_.answer_without_entry(submission, encode(kNullArrayMiss), node_.environment.now())) {
+    return false;
+  }
+  node_.clock.observe({.time = attempt.since});  // Later waiters then rank behind it.
+  ++node_.counters.unlogged_waits;
+  return true;
+}
 
 bool RangeReplica::is_running() const {
   return !is_stopped_ && node_.state.is_current(generation_);
@@ -97,6 +117,10 @@ void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
 
 const Grace& RangeReplica::grace() const {
   return node_.grace;
+}
+
+bool RangeReplica::carries_protocol_4(NodeId to) const {
+  return transport_.carries_protocol_4(to);
 }
 
 void RangeReplica::touch() {
@@ -283,15 +307,31 @@ void RangeReplica::store(log::Work& work) {
 }
 
 void RangeReplica::execute(log::Work& work) {
-  executor_.run(work, is_forced_, [this, self = shared_from_this(), &work] {
-    for (const log::Job& job : work.jobs) {
-      if (work.outcome == log::Work::Outcome::Done &&
-          job.submission.id.coordinator != node_.self() && node_.members.list().exists()) {
-        excerpts_.note(job);
-      }
+  SyncListener* const listener = work.saves_hard_state && log_.sends_unsynced() ? this : nullptr;
+  executor_.run(work, is_forced_, listener, [this, self = shared_from_this(), &work] {
+    if (work.outcome == log::Work::Outcome::Done && !work.is_in_tail) {
+      note_excerpts(work);
     }
     end(work);
   });
+}
+
+/// Only the followers get the entries now. The index of records, the waitlist and a backup follow
+/// the store, so they learn of the entries when the work has ended.
+void RangeReplica::on_syncing(const LogExecuted& executed) {
+  if (is_running() && log_.sends_unsynced()) {
+    note_excerpts(executor_.fill_entries(executed));
+    log_.on_syncing(node_.environment.now());
+    touch();
+  }
+}
+
+void RangeReplica::note_excerpts(const log::Work& work) {
+  for (const log::Job& job : work.jobs) {
+    if (job.submission.id.coordinator != node_.self() && node_.members.list().exists()) {
+      excerpts_.note(job);
+    }
+  }
 }
 
 /// Starts a copy if the store keeps rejecting entries. A full store would otherwise never reach the

@@ -31,7 +31,8 @@ struct NodeContext;
 
 class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
                            private log::Storage,
-                           private log::Outbox {
+                           private log::Outbox,
+                           private SyncListener {
  public:
   struct Collaborators {
     const StatusExchange& status_exchange;
@@ -76,6 +77,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void send(NodeId to, const log::Message& message) override;
   void send_ahead(NodeId to, const log::Message& message) override;
   const Grace& grace() const override;
+  bool carries_protocol_4(NodeId to) const override;
+  void on_syncing(const LogExecuted& executed) override;
   void begin(log::Work& work) override;
   bool may_write_watched(const log::Work& work, const log::Submission& submission) override {
     return executor_.may_write_watched(work, submission);
@@ -83,6 +86,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void copy(NodeId leader, std::uint64_t time) override;
   void forget_leader() override;
 
+  Waitlist::Ports waitlist_ports();
+  bool answer_miss(const log::Submission& submission, const Attempt& attempt);
   /// Whether the voters have no majority without a full store. One of those should then lead, so
   /// that it refuses further growth, and the others must take what it accepts.
   bool needs_full_stores() const;
@@ -98,6 +103,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// Runs work that saves the hard state, with the SideLock held.
   void store(log::Work& work);
   void execute(log::Work& work);
+  void note_excerpts(const log::Work& work);
   void on_applied(log::Work& work);
   void end(const log::Work& work);
   void continue_copy();

@@ -4,36 +4,12 @@
 #include <span>
 #include <utility>
 
-#include "ring/engine/ranges/replica/command_head.h"
-
 namespace kvferry::convergence {
 
 namespace {
 
 /// Only a miss ends a supply of this size.
 constexpr std::int64_t kUnknownSupply = std::int64_t{1} << 40;
-
-/// Returns the most by which an effect's command can raise the number of a key's elements.
-std::int64_t supply_of(std::string_view command) {
-  const CommandHead head(command);
-  const std::int64_t arguments = static_cast<std::int64_t>(head.words) - 2;
-  if (head.is_among({"LPUSH", "RPUSH", "LPUSHX", "RPUSHX"})) {
-    return arguments;
-  }
-  if (head.is_among({"LPOP", "RPOP", "LMPOP", "ZPOPMIN", "ZPOPMAX", "ZMPOP"})) {
-    return -1;
-  }
-  if (head.is_among({"ZADD"})) {
-    return arguments / 2;
-  }
-  if (head.is_among({"XADD", "LMOVE", "RPOPLPUSH"})) {
-    return 1;
-  }
-  return head.is_among(
-             {"LREM", "LTRIM", "ZREM", "XACK", "XCLAIM", "XREADGROUP", "XTRIM", "PERSIST"})
-             ? 0
-             : kUnknownSupply;
-}
 
 }  // namespace
 
@@ -74,6 +50,7 @@ void Waitlist::park(Waiter& waiter, const log::SubmissionId& id, const Attempt& 
   waiter.submission = {.id = id};
   waiter.state = State::Parked;
   waiter.is_late = false;
+  waiter.is_called_ahead = false;
   active_.erase(waiter.rank);
 }
 
@@ -81,7 +58,10 @@ void Waitlist::on_submission(log::Submission submission, base::SteadyTime now) {
   LogRequest request;
   Attempt attempt;
   if (!submission.is_compound || !decode_attempt(submission.requests, request, attempt)) {
-    admit_(std::move(submission));
+    if (!submission.is_read && !lines_.empty()) {
+      for_each_in(submission.requests, request_, [&] { expect_push(request_, now); });
+    }
+    ports_.admit(std::move(submission));
     return;
   }
   Waiter& waiter = add(submission.id, request, attempt);
@@ -92,17 +72,60 @@ void Waitlist::on_submission(log::Submission submission, base::SteadyTime now) {
     waiter.is_late = false;
     active_[waiter.rank] = &waiter;
   } else if (waiter.state != State::Held) {
-    admit_(std::move(submission));  // It has run already, and the log knows its reply.
+    // It has been answered before. The log knows that reply, or gives the attempt an entry now.
+    ports_.admit(std::move(submission));
+  }
+}
+
+Waitlist::Lines::iterator Waitlist::first_line_of(std::string_view key) {
+  sought_.first.assign(key);
+  return lines_.lower_bound(sought_);
+}
+
+/// Only a command that certainly pushes calls waiters ahead, because each miss costs an entry.
+void Waitlist::expect_push(const LogRequest& request, base::SteadyTime now) {
+  Transaction transaction;
+  if (request.kind == LogRequest::Kind::Transaction && decode(request.command, transaction)) {
+    LogRequest part;
+    for_each_in(transaction.parts, part, [&] { expect_push(part, now); });
+  }
+  if (request.kind != LogRequest::Kind::Update || request.keys.size() != 1) {
+    return;
+  }
+  const std::string_view key = request.keys.front();
+  for (auto line = first_line_of(key); line != lines_.end() && line->first.first == key; ++line) {
+    if (const std::int64_t elements = ports_.added_elements(request.command).value_or(0);
+        elements > 0) {
+      call_ahead(line->second, elements, now);
+    }
+  }
+}
+
+/// The calls end at the first waiter of another node. Its attempt would come too late for this
+/// batch, and no later waiter may pass it.
+void Waitlist::call_ahead(Line& line, std::int64_t elements, base::SteadyTime now) {
+  line.expects_push = true;
+  std::int64_t open = std::min<std::int64_t>(elements, kCallsPerLineMax);
+  for (auto next = line.waiters.begin(); next != line.waiters.end() && open > 0; ++next) {
+    Waiter& waiter = *next->second;
+    if (waiter.rank.second.first != ports_.self && !waiter.is_late) {
+      return;
+    }
+    if (waiter.state == State::Parked) {
+      call(waiter, now);
+      waiter.is_called_ahead = true;
+      --open;
+    }
   }
 }
 
 void Waitlist::change_supply(std::string_view key, std::string_view command) {
-  sought_.first.assign(key);
-  for (auto line = lines_.lower_bound(sought_); line != lines_.end() && line->first.first == key;
-       ++line) {
+  for (auto line = first_line_of(key); line != lines_.end() && line->first.first == key; ++line) {
     std::int64_t& supply = line->second.supply;
-    supply = std::clamp<std::int64_t>(supply + supply_of(command), 0, kUnknownSupply);
-    if (supply == 0) {
+    const std::int64_t added = ports_.added_elements(command).value_or(kUnknownSupply);
+    supply = std::clamp<std::int64_t>(supply + added, 0, kUnknownSupply);
+    line->second.expects_push = line->second.expects_push && added <= 0;
+    if (supply == 0 || line->second.waiters.empty()) {
       due_.erase(line->first);
     } else {
       due_.insert(line->first);
@@ -118,12 +141,20 @@ void Waitlist::on_executed(const log::Submission& submission, std::string_view r
     return;
   }
   const bool is_miss = decode(replies, reply) && attempt.is_miss(reply);
+  const bool are_absent = is_miss && attempt.proves_absence(reply);
+  if (are_absent) {
+    if (missed_commands_.size() >= kKnownLinesMax) {
+      missed_commands_.clear();
+    }
+    missed_commands_.insert(ports_.fingerprint_of(attempt.command));
+  }
   Waiter& waiter = add(submission.id, request, attempt);
   for (const LineName& name : waiter.lines) {
     Line& line = lines_.at(name);
     line.running = std::max<std::int64_t>(line.running - 1, 0);
     if (is_miss) {
       line.supply = 0;
+      line.was_absent = are_absent;
       due_.erase(name);
     }
   }
@@ -153,9 +184,12 @@ void Waitlist::unlist(Id id) {
   for (const LineName& name : waiter.lines) {
     Line& line = lines_[name];
     line.waiters.erase(waiter.rank);
-    if (line.waiters.empty()) {
+    if (!line.waiters.empty()) {
+      continue;
+    }
+    due_.erase(name);
+    if (!line.was_absent || lines_.size() > kKnownLinesMax) {
       lines_.erase(name);
-      due_.erase(name);
     }
   }
   active_.erase(waiter.rank);
@@ -173,8 +207,31 @@ Waitlist::Waiter* Waitlist::first_of(const LineName& name) const {
 
 bool Waitlist::is_behind(const Waiter& waiter) const {
   return std::ranges::any_of(waiter.lines, [&](const LineName& name) {
-    return due_.contains(name) && first_of(name) != &waiter;
+    const Waiter* const first = first_of(name);
+    const bool is_due = due_.contains(name) || (first != nullptr && first->is_called_ahead);
+    return is_due && first != &waiter;
   });
+}
+
+/// The same command has missed before, and its keys have gained nothing since, so it would miss
+/// again. Each later write of those keys comes through on_written(), which calls the waiter.
+bool Waitlist::park_without_entry(Waiter& waiter) {
+  const auto is_empty = [&](const LineName& name) {
+    const Line& line = lines_.at(name);
+    const bool follows_push = line.expects_push && first_of(name) == &waiter;
+    return line.was_absent && line.supply == 0 && !follows_push;
+  };
+  if (waiter.is_called_ahead || !std::ranges::all_of(waiter.lines, is_empty)) {
+    return false;
+  }
+  Attempt attempt;
+  decode_attempt(waiter.submission.requests, request_, attempt);
+  if (!missed_commands_.contains(ports_.fingerprint_of(attempt.command)) ||
+      !ports_.answer_miss(waiter.submission, attempt)) {
+    return false;
+  }
+  park(waiter, log::SubmissionId(waiter.submission.id), attempt);
+  return true;
 }
 
 /// The waiter leaves the list, because the log may refuse its attempt. A miss brings it back.
@@ -183,14 +240,15 @@ void Waitlist::admit(Waiter& waiter, base::SteadyTime now) {
     Line& line = lines_.at(name);
     line.running = now < line.busy_until ? line.running + 1 : 1;
     line.busy_until = now + kTurnTimeMax;
+    line.expects_push = false;
   }
-  admit_(std::move(waiter.submission));
+  ports_.admit(std::move(waiter.submission));
   unlist(waiter.rank.second);
 }
 
 void Waitlist::call(Waiter& waiter, base::SteadyTime now) {
   const auto [coordinator, ticket] = waiter.rank.second;
-  waiter.is_late = !call_(coordinator, ticket) || waiter.is_late;
+  waiter.is_late = !ports_.call(coordinator, ticket) || waiter.is_late;
   waiter.state = State::Called;
   waiter.changed_at = now;
   active_[waiter.rank] = &waiter;
@@ -217,9 +275,16 @@ void Waitlist::step(base::SteadyTime now) {
       if (age >= kCallRepeatInterval) {
         call(waiter, now);
       }
-    } else if (age >= kHoldTimeMax || !is_behind(waiter)) {
+      continue;
+    }
+    const bool has_turn = age >= kHoldTimeMax || !is_behind(waiter);
+    if (has_turn && !park_without_entry(waiter)) {
       admit(waiter, now);
     }
+  }
+  if (now >= forget_at_) {
+    forget_at_ = now + kIdleLineTimeMax;
+    std::erase_if(lines_, [](const auto& line) { return line.second.waiters.empty(); });
   }
   for (const LineName& name : due_) {
     call_first(lines_.at(name), now);
@@ -237,6 +302,7 @@ std::vector<log::SubmissionId> Waitlist::clear() {
   lines_.clear();
   waiters_.clear();
   moved_places_.clear();
+  missed_commands_.clear();
   return held;
 }
 
