@@ -20,6 +20,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto state = durable::parse_state(bytes)) {
     require(durable::encode_state(*state) == bytes);
   }
+  if (const auto displaced = durable::parse_displaced(bytes)) {
+    require(durable::encode_displaced(*displaced) == bytes);
+  }
   for (const durable::Space space : {durable::Space::Items, durable::Space::Expiries}) {
     if (const auto parts = durable::parse_key(space, bytes)) {
       durable::encode_key(space, 0, *parts, again);

@@ -320,7 +320,7 @@ def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
 @pytest.mark.parametrize("name, content, message", [
     ("00000000.ndb", "", "holds a Noxu database, whose files kvferry cannot read"),
     ("notes.txt", "", "holds other files such as 'notes.txt'"),
-    ("KVFERRY", "kvferry durable store, layout 3\n", "has layout version 3"),
+    ("KVFERRY", "kvferry durable store, layout 4\n", "has layout version 4"),
     ("KVFERRY", "", "its file KVFERRY is damaged")])
 def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name, content, message):
     (tmp_path / "data").mkdir()

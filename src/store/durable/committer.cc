@@ -12,6 +12,10 @@ namespace kvferry::durable {
 void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   const base::SteadyTime begin = std::chrono::steady_clock::now();
   base::Result<void> written = directory.check_present();
+  // An earlier kvferry must find the new marker before it can find data that it would misread.
+  if (written && commit.state.needs_layout_3() && directory.layout() != kLayoutVersion) {
+    written = directory.mark(kLayoutVersion);
+  }
   if (written) {
     written = commit.batch != nullptr ? commit.engine->write(*commit.batch, commit.calls_fsync)
                                       : commit.engine->sync();
@@ -29,11 +33,9 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
     // An error is ignored: if the disk is at fault, the next commit fails too and reports it.
     [[maybe_unused]] const base::Result<void> dropped = commit.engine->drop_files(range);
   }
+  shared.counts.on_commit(commit.state, commit.has_blind_writes);
   const std::lock_guard lock(shared.mutex);
   Figures& figures = shared.figures;
-  figures.items = commit.state.items;
-  figures.expiring_items = commit.state.expiring_items;
-  figures.item_bytes = commit.state.item_bytes;
   if (commit.batch != nullptr) {
     ++figures.commits;
     figures.committed_bytes += commit.batch->changes().size();

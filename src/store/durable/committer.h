@@ -31,6 +31,7 @@ struct Commit {
   std::unique_ptr<Batch> batch{};  // If it is null, the commit only calls fsync.
   State state{};                   // After the batch.
   bool calls_fsync = false;
+  bool has_blind_writes = false;
   std::vector<KeyRange> reclaimed{};  // The batch removes these.
   std::vector<QueuedJob> jobs{};      // They remain here if the commit fails.
   std::optional<base::Error> error{};

@@ -250,6 +250,10 @@ Figures Database::figures() const {
   for (const local::StoreCommandStats* const stats : shared_->command_stats) {
     stats->add_to(figures.commands);
   }
+  const Counts counts = shared_->counts.counts();
+  figures.items = counts.items;
+  figures.expiring_items = counts.expiring_items;
+  figures.item_bytes = counts.item_bytes;
   figures.is_writable = is_writable();
   figures.is_damaged = shared_->is_damaged;
   figures.memory_limit_bytes = shared_->options.memory_bytes;

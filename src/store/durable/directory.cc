@@ -91,7 +91,7 @@ base::Result<void> write_marker(const fs::path& path, std::uint32_t version) {
   return sync_directory(path.parent_path());
 }
 
-base::Result<void> check_marker(const fs::path& path) {
+base::Result<std::uint32_t> read_marker(const fs::path& path) {
   auto text = base::read_text_file(path.string(), kMarkerBytesMax);
   if (!text) {
     return std::move(text).error();
@@ -106,7 +106,7 @@ base::Result<void> check_marker(const fs::path& path) {
         "has layout version {}, and this kvferry reads only up to version {}; use a newer kvferry",
         *version, kLayoutVersion));
   }
-  return {};
+  return *version;
 }
 
 base::Result<void> check_empty(const fs::path& path) {
@@ -135,17 +135,18 @@ base::Result<void> check_empty(const fs::path& path) {
   return {};
 }
 
-/// Returns true if the directory holds a store, and false if one can be created there. That
+/// Returns the layout of the store in the directory, or 0 if one can be created there. That
 /// includes a directory in which a creation was interrupted.
-base::Result<bool> holds_store(const fs::path& path) {
-  const bool is_store = ::access((path / kMarkerName).c_str(), F_OK) == 0;
-  if (!is_store && ::access((path / kNewMarkerName).c_str(), F_OK) == 0) {
-    return false;
+base::Result<std::uint32_t> layout_in(const fs::path& path) {
+  if (::access((path / kMarkerName).c_str(), F_OK) == 0) {
+    return read_marker(path / kMarkerName);
   }
-  if (auto checked = is_store ? check_marker(path / kMarkerName) : check_empty(path); !checked) {
-    return std::move(checked).error();
+  if (::access((path / kNewMarkerName).c_str(), F_OK) != 0) {
+    if (auto checked = check_empty(path); !checked) {
+      return std::move(checked).error();
+    }
   }
-  return is_store;
+  return std::uint32_t{0};
 }
 
 std::string backup_name(std::int64_t now_ms) {
@@ -179,17 +180,19 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
                      "is in use by another process or pool; stop that one, or choose another path")
                : base::Error::from_errno("cannot lock the directory", error_number);
   }
-  auto is_store = holds_store(absolute);
-  if (!is_store) {
-    return std::move(is_store).error();
+  auto layout = layout_in(absolute);
+  if (!layout) {
+    return std::move(layout).error();
   }
-  if (auto marked = *is_store ? base::Result<void>()
-                              : write_marker(absolute / kNewMarkerName, kLayoutVersion);
+  const bool is_store = *layout != 0;
+  if (auto marked = is_store ? base::Result<void>()
+                             : write_marker(absolute / kNewMarkerName, kLayoutWithJournal);
       !marked) {
     return std::move(marked).error();
   }
   std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
-  directory->is_new_ = !*is_store;
+  directory->is_new_ = !is_store;
+  directory->layout_ = is_store ? *layout : kLayoutWithJournal;
   directory->last_commit_ = net::Fd(::openat(directory->lock_.get(), kLastCommitName,
                                              O_RDWR | O_CREAT | O_CLOEXEC, kPrivateFileMode));
   if (!directory->last_commit_.is_set()) {
@@ -203,8 +206,8 @@ base::Result<void> Directory::check(const std::string& path) {
   if (!fs::exists(path, error)) {
     return {};
   }
-  auto is_store = holds_store(path);
-  return is_store ? base::Result<void>() : std::move(is_store).error();
+  auto layout = layout_in(path);
+  return layout ? base::Result<void>() : std::move(layout).error();
 }
 
 base::Result<void> Directory::finish_creation() {
@@ -220,11 +223,13 @@ base::Result<void> Directory::finish_creation() {
 /// Only one digit changes, so the write is atomic and needs no free space.
 base::Result<void> Directory::mark(std::uint32_t version) const {
   const std::string text = encode_marker(version);
-  const net::Fd file(::openat(lock_.get(), kMarkerName, O_WRONLY | O_CLOEXEC));
+  const net::Fd file(
+      ::openat(lock_.get(), is_new_ ? kNewMarkerName : kMarkerName, O_WRONLY | O_CLOEXEC));
   if (const int error_number = write_synced(file, text); error_number != 0) {
     return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName,
                                    error_number);
   }
+  layout_ = version;
   return {};
 }
 
@@ -332,7 +337,8 @@ DiskUsage Directory::usage() const {
   return found;
 }
 
-base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {
+base::Result<std::string> Directory::back_up(Engine& engine, std::uint32_t layout,
+                                             std::int64_t now_ms) const {
   const fs::path parent = fs::path(path_) / "backups";
   std::error_code error;
   std::size_t count = 0;
@@ -358,7 +364,7 @@ base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms
     step = engine.checkpoint((copy / kDataName).string());
   }
   if (step) {
-    step = write_marker(copy / kMarkerName, kLayoutWithoutJournal);
+    step = write_marker(copy / kMarkerName, layout);
   }
   if (!step) {
     fs::remove_all(copy, error);
@@ -377,7 +383,7 @@ base::Result<std::string> Directory::set_aside(std::int64_t now_ms) const {
     step = make_directory(aside);
   }
   if (step) {
-    step = write_marker(aside / kMarkerName, kLayoutVersion);
+    step = write_marker(aside / kMarkerName, std::max(layout(), kLayoutWithJournal));
   }
   if (!step) {
     return std::move(step).error();

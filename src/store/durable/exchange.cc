@@ -88,6 +88,7 @@ void run_exchange(Exchange& exchange, Workspace& workspace) {
   exchange.failure = {};
   exchange.is_aborted = false;
   workspace.report_changes(workspace.policy().on_command_change);
+  workspace.skip_lookups(true);
   switch (exchange.kind) {
     case Exchange::Kind::Memcached:
       exchange.next_cursor = exchange.cursor;

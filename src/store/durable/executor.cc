@@ -19,6 +19,12 @@ constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
 /// The executor reads the clock again after this many jobs.
 constexpr std::size_t kJobsPerClockReading = 16;
 
+/// In a store with less data than this fraction of its memory, a lookup is too cheap to put off.
+constexpr std::size_t kMemoryPerBlindStore = 16;
+/// A blind write seems to add data, so a nearly full store would refuse an overwrite that it can
+/// take.
+constexpr std::int64_t kBlindRoomBytesMin = std::int64_t{64} << 20;
+
 constexpr base::Millis kRoomPollInterval{2};
 constexpr base::Millis kSweepInterval{100};
 constexpr std::size_t kSweepKeys = 256;
@@ -71,9 +77,6 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
   }
   const std::lock_guard lock(shared_.mutex);
   shared_.close_error.reset();
-  shared_.figures.items = state.items;
-  shared_.figures.expiring_items = state.expiring_items;
-  shared_.figures.item_bytes = state.item_bytes;
 }
 
 void Executor::run() {
@@ -88,6 +91,7 @@ void Executor::run() {
     if (now >= next_sweep_) {
       next_sweep_ = now + kSweepInterval;
       sweep_expired();
+      settler_.wake();
     }
     if (now >= next_house_keeping_) {
       keep_house(now);
@@ -130,6 +134,20 @@ ReadResult Executor::try_read(Job& job) {
 bool Executor::can_run_jobs() const {
   return !unmet_demand_ && group_.size() < kGroupJobsMax &&
          (overlay_.growth_bytes() < kGroupBytesMax || refusal_ != nullptr);
+}
+
+bool Executor::may_write_blind() {
+  const SpaceAccount& account = upkeep_.account();
+  const bool has_room = !account.is_full() && account.room_bytes() >= kBlindRoomBytesMin;
+  // A damaged block could hide the old item, and each further count would look it up again.
+  if (!has_room || shared_.is_damaged || group_has_counted_) {
+    return false;
+  }
+  // A lone request keeps its lookup, so that the statistics that its client reads next include it.
+  // One job of a replica has many requests.
+  const bool is_busy = waiting_.size() > 1 || !group_.empty() || shared_.options.is_replica;
+  return is_busy &&
+         workspace_.state().item_bytes >= shared_.options.memory_bytes / kMemoryPerBlindStore;
 }
 
 void Executor::wait_for_work() {
@@ -184,6 +202,9 @@ void Executor::run_jobs() {
 
 bool Executor::run_job(QueuedJob& queued, std::int64_t now_ms) {
   workspace_.begin_job(now_ms);
+  if (may_write_blind()) {
+    workspace_.allow_blind_writes();
+  }
   queued.job->run(workspace_);
   if (const Keyspace::JobEffect& effect = workspace_.effect();
       effect.has_written && effect.fault == Fault::None) {
@@ -206,6 +227,7 @@ bool Executor::run_job(QueuedJob& queued, std::int64_t now_ms) {
 bool Executor::end_job(Verdict& verdict) {
   const Keyspace::JobEffect effect = workspace_.end_job();
   group_has_writes_ = group_has_writes_ || effect.has_written;
+  group_has_counted_ = group_has_counted_ || effect.has_counted_items;
   needs_fsync_ = needs_fsync_ || (effect.needs_fsync && effect.fault == Fault::None);
   upkeep_.account().note_written(effect.demand);
   switch (effect.fault) {
@@ -346,6 +368,7 @@ void Executor::use_idle_committer() {
 
 void Executor::start_commit() {
   publish_counts();
+  group_has_counted_ = false;
   std::vector<KeyRange> dead;
   if (refusal_ == nullptr && std::exchange(may_purge_, false)) {
     dead = take_dead_epochs();
@@ -446,7 +469,12 @@ void Executor::try_to_resume() {
   if (!storage_->has_room()) {
     return;
   }
-  base::Result<void> step = storage_->reopen();
+  // The next engine may settle the failed batch too, so only this one can count without it.
+  base::Result<void> step = storage_->settle_counts();
+  workspace_.reset(storage_->committed());
+  if (step) {
+    step = storage_->reopen();
+  }
   if (step) {
     step = storage_->commit_now(&overlay_, storage_->committed());
   }

@@ -24,6 +24,7 @@
 #include "store/durable/backups.h"
 #include "store/durable/committer.h"
 #include "store/durable/overlay.h"
+#include "store/durable/settler.h"
 #include "store/durable/shared.h"
 #include "store/durable/storage.h"
 #include "store/durable/upkeep.h"
@@ -51,6 +52,7 @@ class Executor {
  private:
   void wait_for_work();
   bool can_run_jobs() const;
+  bool may_write_blind();
   void run_jobs();
   /// Returns false if the job has to wait for disk space.
   bool run_job(QueuedJob& queued, std::int64_t now_ms);
@@ -79,6 +81,7 @@ class Executor {
   Committer committer_;
   Upkeep upkeep_;
   Backups backups_;
+  Settler settler_{shared_};
   std::optional<Verifier> verifier_;
 
   std::vector<QueuedJob> arrived_;
@@ -88,6 +91,7 @@ class Executor {
   std::vector<BackupPromise> wanted_backups_;
   bool is_stopping_ = false;
   bool group_has_writes_ = false;
+  bool group_has_counted_ = false;
   bool needs_fsync_ = false;
   bool has_unsynced_commits_ = false;
   bool may_purge_ = false;

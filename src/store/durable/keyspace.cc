@@ -13,23 +13,16 @@ namespace {
 
 /// A sweep ends when it has rewritten this much.
 constexpr std::size_t kSweepBytesMax = std::size_t{4} << 20;
-/// The log needs at most this much for a commit with its state, and for one change besides its
-/// bytes.
+/// The log needs at most this much for a commit with its state.
 constexpr std::size_t kCommitOverheadBytes = 128;
-constexpr std::size_t kChangeOverheadBytes = 16;
+/// Beside a larger value, a lookup costs little.
+constexpr std::size_t kBlindValueBytesMax = std::size_t{16} << 10;
+/// The cache leaves this much room behind a new item, for the version that is likely to follow.
+constexpr std::size_t kVersionSpareBytes = 32;
 constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
 
 bool is_valid_key(std::string_view key) {
   return !key.empty() && key.size() <= store::kKeyBytesMax;
-}
-
-/// Returns the lowest key above all keys that start with `prefix`, whose first byte is a Space.
-std::string end_of_prefix(std::string prefix) {
-  while (static_cast<unsigned char>(prefix.back()) == 0xff) {
-    prefix.pop_back();
-  }
-  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
 }
 
 }  // namespace
@@ -37,11 +30,14 @@ std::string end_of_prefix(std::string prefix) {
 void Keyspace::reset(const State& state) {
   state_ = state;
   sweep_from_.clear();
+  displaced_items_.reset();
 }
 
 void Keyspace::begin_job(std::int64_t now_ms) {
   now_ms_ = now_ms;
   has_size_limit_ = true;
+  may_write_blind_ = false;
+  skips_lookups_ = false;
   peer_item_bytes_max_ = 0;
   state_before_ = state_;
   overlay_.set_save_point();
@@ -73,6 +69,9 @@ void Keyspace::fail(Fault fault, std::string_view detail) {
 void Keyspace::roll_back() {
   overlay_.roll_back();
   state_ = state_before_;
+  if (effect_.has_written) {
+    displaced_items_.reset();
+  }
   stored_items_ = stored_items_before_;
   effect_.has_written = false;
   effect_.demand = {};
@@ -95,11 +94,11 @@ bool Keyspace::begin_write() {
   return !has_fault();
 }
 
-void Keyspace::change(std::string_view key, Overlay::Value value) {
+void Keyspace::change(std::string_view key, Overlay::Value value, std::size_t spare_bytes) {
   effect_.demand.bytes += kChangeOverheadBytes + key.size() + (value ? value->size() : 0);
   effect_.demand.adds_data =
       state_.items > state_before_.items || state_.item_bytes > state_before_.item_bytes;
-  effect_.demand.bytes -= overlay_.set(key, value);
+  effect_.demand.bytes -= overlay_.set(key, value, spare_bytes);
 }
 
 Overlay::Value Keyspace::read(std::string_view key) {
@@ -112,23 +111,29 @@ Overlay::Value Keyspace::read(std::string_view key) {
 }
 
 void Keyspace::scan(const KeyRange& range, const PairVisitor& visit) {
-  if (range.begin >= range.end) {
-    return;
+  if (range.begin < range.end) {
+    check(overlay_.scan(range, visit));
   }
-  if (const auto scanned = overlay_.scan(range, visit); !scanned) {
+}
+
+void Keyspace::check(const base::Result<void>& scanned) {
+  if (!scanned) {
     fail(Fault::Unreadable, scanned.error().text());
   }
 }
 
-void Keyspace::prefetch_item(std::string_view key) {
+const std::string& Keyspace::item_key(std::string_view key) {
   encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
-  overlay_.prefetch(item_key_);
+  return item_key_;
+}
+
+void Keyspace::prefetch_item(std::string_view key) {
+  overlay_.prefetch(item_key(key));
 }
 
 /// Also returns an item that has expired.
 std::optional<StoredItem> Keyspace::load(std::string_view key) {
-  encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
-  const Overlay::Value bytes = read(item_key_);
+  const Overlay::Value bytes = read(item_key(key));
   if (!bytes) {
     return std::nullopt;
   }
@@ -153,7 +158,22 @@ std::optional<Item> Keyspace::find_item(std::string_view key) {
 
 std::uint64_t Keyspace::item_count() {
   effect_.has_counted_items = true;
-  return is_flush_due(now_ms_) ? 0 : state_.items;
+  may_write_blind_ = false;  // Each further count would look up the job's blind writes again.
+  if (is_flush_due(now_ms_)) {
+    return 0;
+  }
+  if (state_.is_exact()) {
+    return state_.items;
+  }
+  if (!displaced_items_) {
+    const base::Result<Counts> displaced = overlay_.displaced(state_);
+    if (!displaced) {
+      fail(Fault::Unreadable, displaced.error().text());
+      return 0;
+    }
+    displaced_items_ = displaced->items;
+  }
+  return state_.items - std::min(state_.items, *displaced_items_);
 }
 
 void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {
@@ -165,9 +185,17 @@ void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay
   }
 }
 
+/// A key that is in memory is read, which is free. BlindWrites also relies on that.
+bool Keyspace::should_write_blind(std::string_view key, const Item* item) {
+  const bool is_wanted = may_write_blind_ && skips_lookups_;
+  return is_wanted && item != nullptr && item->value.size() <= kBlindValueBytesMax &&
+         !overlay_.find_recent(item_key(key));
+}
+
 /// Stores `item`, or removes the key if that is null. The value must not lie in the overlay.
 void Keyspace::replace(std::string_view key, const Item* item) {
-  const std::optional<StoredItem> old = load(key);
+  const bool is_blind = should_write_blind(key, item);
+  const std::optional<StoredItem> old = is_blind ? std::nullopt : load(key);
   if ((!old && item == nullptr) || !begin_write()) {
     return;
   }
@@ -175,17 +203,31 @@ void Keyspace::replace(std::string_view key, const Item* item) {
   const std::int64_t expiry_ms = item != nullptr ? item->expiry_ms : 0;
   const bool keeps_due = old_due_ms > now_ms_ && old_due_ms <= expiry_ms;
   const std::int64_t due_ms = keeps_due ? old_due_ms : expiry_ms;
+  version_.clear();
   if (old) {
     --state_.items;
     state_.item_bytes -= key.size() + old->item.value.size();
+    version_.assign(version_in(*old));
+  }
+  StoredItem stored{.item = item != nullptr ? *item : Item{}, .due_ms = due_ms};
+  if (!version_.empty()) {
+    place_version(key, item != nullptr ? &stored : nullptr);
   }
   if (item != nullptr) {
     effect_.demand.stores_value = true;
     ++state_.items;
     state_.item_bytes += key.size() + item->value.size();
-    encode_item({.item = *item, .due_ms = due_ms}, value_);
+    encode_item(stored, value_);
   }
-  change(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt);
+  change(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt,
+         state_.has_records && version_.empty() ? kVersionSpareBytes : 0);
+  if (is_blind) {
+    overlay_.mark_blind(item_key_);
+    displaced_items_.reset();
+    if (state_.is_exact()) {
+      state_.provisional_since = state_.commit_number + 1;
+    }
+  }
   if (old_due_ms != due_ms && old_due_ms != 0) {
     --state_.expiring_items;
     set_expiry_key(old_due_ms, key, std::nullopt);
@@ -298,6 +340,8 @@ void Keyspace::clear_items() {
   state_.expiring_items = 0;
   state_.item_bytes = 0;
   state_.flush_at_ms = 0;
+  state_.has_versioned_items = false;
+  state_.provisional_since = 0;
   report_change({});
 }
 
@@ -346,9 +390,16 @@ Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
 /// Returns whether the item has been removed.
 bool Keyspace::sweep_key(std::string_view index_key) {
   const std::optional<KeyParts> parts = parse_key(Space::Expiries, index_key);
-  std::optional<StoredItem> stored = parts ? load(parts->key) : std::nullopt;
-  if (!parts || !stored) {
-    fail(Fault::Unreadable, "the expiry index names an item that does not exist");
+  if (!parts) {
+    fail(Fault::Unreadable, "a key of the expiry index is malformed");
+    return false;
+  }
+  std::optional<StoredItem> stored = load(parts->key);
+  if (!stored || std::cmp_not_equal(stored->due_ms, parts->position)) {
+    // A blind write has displaced the item, and its settlement corrects the counts.
+    if (!has_fault() && begin_write()) {
+      change(index_key, std::nullopt);
+    }
     return false;
   }
   if (has_expired(stored->item)) {

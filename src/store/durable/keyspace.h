@@ -30,6 +30,8 @@ namespace kvferry::durable {
 /// One job may add this much to the cache, besides a few items of the largest size.
 inline constexpr std::size_t kJobBytesMax = std::size_t{256} << 20;
 inline constexpr std::size_t kLargestItemsPerJob = 3;
+/// The log needs at most this much for one change besides its bytes.
+inline constexpr std::size_t kChangeOverheadBytes = 16;
 
 /// Why a job must be refused.
 enum class Fault : std::uint8_t { None, NotWritable, NoRoom, Unreadable, TooLarge };
@@ -62,6 +64,8 @@ class Keyspace : public Transaction {
     WriteDemand demand{};
   };
   void begin_job(std::int64_t now_ms);
+  /// Lets skip_lookups() take effect in the running job.
+  void allow_blind_writes() noexcept { may_write_blind_ = true; }
   /// Returns what the job has done so far.
   const JobEffect& effect() const noexcept { return effect_; }
   JobEffect end_job();
@@ -100,14 +104,18 @@ class Keyspace : public Transaction {
   void limit_items_for_peers(std::uint64_t item_bytes_max) final {
     peer_item_bytes_max_ = item_bytes_max;
   }
+  void skip_lookups(bool skips) final { skips_lookups_ = skips; }
   void prefetch_item(std::string_view key) final;
-  void prefetch_record(std::string_view key) final { overlay_.prefetch(record_key(key)); }
   std::optional<Item> find_item(std::string_view key) final;
   bool put_item(std::string_view key, const Item& item) final;
   void remove_item(std::string_view key) final;
   std::uint64_t scan_items(std::uint64_t cursor, std::size_t count, const ItemVisitor& visit) final;
   std::uint64_t item_count() final;
   void clear_items() final;
+  std::optional<std::string_view> find_version(std::string_view key) final;
+  void set_version(std::string_view key, std::string_view version) final;
+  void scan_versions(std::uint32_t first, std::uint32_t last, const RecordVisitor& visit) final;
+  void scan_segments(std::uint32_t first, std::uint32_t last, const SegmentVisitor& visit) final;
   std::optional<std::string_view> find_record(std::string_view key) final;
   void put_record(std::string_view key, std::string_view value) final;
   void remove_record(std::string_view key) final;
@@ -123,7 +131,10 @@ class Keyspace : public Transaction {
     return item.expiry_ms != 0 && item.expiry_ms <= now_ms_;
   }
   bool begin_write();
-  void change(std::string_view key, Overlay::Value value);
+  void change(std::string_view key, Overlay::Value value, std::size_t spare_bytes = 0);
+  void check(const base::Result<void>& scanned);
+  const std::string& item_key(std::string_view key);
+  bool should_write_blind(std::string_view key, const Item* item);
   Overlay::Value read(std::string_view key);
   void scan(const KeyRange& range, const PairVisitor& visit);
   std::optional<StoredItem> load(std::string_view key);
@@ -133,6 +144,9 @@ class Keyspace : public Transaction {
   void note_change(std::string_view key);
   void report_change(std::string_view key);
   const std::string& record_key(std::string_view key);
+  const std::string& version_key(std::string_view key);
+  std::string_view version_in(const StoredItem& stored) const noexcept;
+  void place_version(std::string_view key, StoredItem* stored);
 
   Overlay& overlay_;
   const std::size_t item_bytes_max_;
@@ -142,10 +156,14 @@ class Keyspace : public Transaction {
   std::string sweep_from_;                   // No key of the expiry index lies below it.
   std::size_t sound_sweep_keys_ = SIZE_MAX;  // The next sweep looks at no more keys.
   std::map<std::string, std::weak_ptr<std::uint64_t>, std::less<>> watched_;
+  /// The items that `state_` counts although blind writes have replaced them, if that is known.
+  std::optional<std::uint64_t> displaced_items_;
 
   // These belong to the running job.
   std::int64_t now_ms_ = 0;
   bool has_size_limit_ = true;
+  bool may_write_blind_ = false;
+  bool skips_lookups_ = false;
   std::uint64_t peer_item_bytes_max_ = 0;
   State state_before_;
   std::size_t growth_before_bytes_ = 0;
@@ -160,6 +178,7 @@ class Keyspace : public Transaction {
   std::string plain_key_;
   std::string plain_value_;
   std::string value_;
+  std::string version_;
 };
 
 }  // namespace kvferry::durable

@@ -20,6 +20,8 @@ constexpr unsigned kHasExpiry = 2;
 constexpr unsigned kIsBase64Key = 4;
 constexpr unsigned kIsStale = 8;
 constexpr unsigned kWasWon = 16;
+constexpr unsigned kHasVersion = 32;
+constexpr char kVersionRecordLetter = 'V';
 
 void append_number(std::uint64_t number, std::size_t bytes, std::string& out) {
   std::array<char, sizeof(number)> digits{};
@@ -47,6 +49,12 @@ class NumberReader {
     rest_.remove_prefix(bytes);
     return static_cast<Number>(number);
   }
+  std::string_view take_bytes(std::size_t count) {
+    is_short_ = is_short_ || rest_.size() < count;
+    const std::string_view bytes = rest_.substr(0, count);
+    rest_.remove_prefix(bytes.size());
+    return bytes;
+  }
   bool is_short() const { return is_short_; }
   std::string_view rest() const { return rest_; }
 
@@ -59,10 +67,11 @@ std::size_t position_bytes(Space space) {
   return space == Space::Items ? kHashBytes : kTimeBytes;
 }
 
-unsigned marks_of(const Item& item) {
+unsigned marks_of(const StoredItem& stored) {
+  const Item& item = stored.item;
   return (item.client_flags != 0 ? kHasClientFlags : 0) | (item.expiry_ms != 0 ? kHasExpiry : 0) |
          (item.is_base64_key ? kIsBase64Key : 0) | (item.is_stale ? kIsStale : 0) |
-         (item.was_won ? kWasWon : 0);
+         (item.was_won ? kWasWon : 0) | (stored.version.empty() ? 0 : kHasVersion);
 }
 
 }  // namespace
@@ -79,6 +88,27 @@ void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::st
   out.append(parts.key);
 }
 
+void encode_version_key(std::uint32_t epoch, const KeyParts& parts, std::string& out) {
+  encode_space_prefix(Space::Records, epoch, out);
+  out.push_back(kVersionRecordLetter);
+  append_number(parts.position / kCursorsPerSegment, kSegmentBytes, out);
+  out.append(parts.key);
+}
+
+std::string end_of_prefix(std::string prefix) {
+  while (static_cast<unsigned char>(prefix.back()) == 0xff) {
+    prefix.pop_back();
+  }
+  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
+  return prefix;
+}
+
+std::uint32_t epoch_of(std::string_view key) noexcept {
+  NumberReader reader(key);
+  static_cast<void>(reader.take<char>());
+  return reader.take<std::uint32_t>();
+}
+
 std::uint64_t cursor_of_key(std::string_view key) noexcept {
   return XXH3_64bits(key.data(), key.size()) >> (64 - 8 * kHashBytes);
 }
@@ -86,7 +116,7 @@ std::uint64_t cursor_of_key(std::string_view key) noexcept {
 void encode_item(const StoredItem& stored, std::string& out) {
   const Item& item = stored.item;
   out.clear();
-  out.push_back(static_cast<char>(marks_of(item)));
+  out.push_back(static_cast<char>(marks_of(stored)));
   append_number(item.cas, sizeof(item.cas), out);
   if (item.client_flags != 0) {
     append_number(item.client_flags, sizeof(item.client_flags), out);
@@ -94,6 +124,11 @@ void encode_item(const StoredItem& stored, std::string& out) {
   if (item.expiry_ms != 0) {
     append_number(static_cast<std::uint64_t>(item.expiry_ms), kTimeBytes, out);
     append_number(static_cast<std::uint64_t>(stored.due_ms), kTimeBytes, out);
+  }
+  if (!stored.version.empty()) {
+    append_number(stored.version_epoch, sizeof(stored.version_epoch), out);
+    append_number(stored.version.size(), 1, out);
+    out.append(stored.version);
   }
   out.append(item.value);
 }
@@ -111,6 +146,20 @@ std::string encode_state(const State& state) {
   }
   append_number(state.has_records ? 1 : 0, 1, out);
   append_number(state.is_closed ? 1 : 0, 1, out);
+  if (state.needs_layout_3()) {
+    append_number(state.has_versioned_items ? 1 : 0, 1, out);
+    append_number(state.provisional_since, sizeof(state.provisional_since), out);
+  }
+  return out;
+}
+
+std::string encode_displaced(const Displaced& displaced) {
+  std::string out;
+  const auto& [items, expiring_items, item_bytes] = displaced.counts;
+  for (const std::uint64_t number :
+       {displaced.provisional_since, items, expiring_items, item_bytes}) {
+    append_number(number, sizeof(number), out);
+  }
   return out;
 }
 
@@ -145,11 +194,15 @@ std::optional<StoredItem> parse_item(std::string_view bytes) noexcept {
       return std::nullopt;
     }
   }
+  if ((marks & kHasVersion) != 0) {
+    stored.version_epoch = reader.take<std::uint32_t>();
+    stored.version = reader.take_bytes(reader.take<std::size_t>(1));
+  }
   item.is_base64_key = (marks & kIsBase64Key) != 0;
   item.is_stale = (marks & kIsStale) != 0;
   item.was_won = (marks & kWasWon) != 0;
   item.value = reader.rest();
-  if (reader.is_short() || marks_of(item) != marks) {
+  if (reader.is_short() || marks_of(stored) != marks) {
     return std::nullopt;
   }
   return stored;
@@ -171,12 +224,34 @@ std::optional<State> parse_state(std::string_view bytes) noexcept {
   state.has_records = records == 1;
   const auto closed = reader.take<unsigned>(1);
   state.is_closed = closed == 1;
+  if (!reader.rest().empty()) {
+    const auto versioned = reader.take<unsigned>(1);
+    state.has_versioned_items = versioned == 1;
+    state.provisional_since = reader.take<std::uint64_t>();
+    if (versioned > 1 || !state.needs_layout_3()) {
+      return std::nullopt;
+    }
+  }
   if (reader.is_short() || !reader.rest().empty() || (records | closed) > 1 ||
       state.flush_at_ms < 0 || state.purged_item_epoch > state.item_epoch ||
       state.purged_record_epoch > state.record_epoch) {
     return std::nullopt;
   }
   return state;
+}
+
+std::optional<Displaced> parse_displaced(std::string_view bytes) noexcept {
+  NumberReader reader(bytes);
+  Displaced displaced;
+  auto& [items, expiring_items, item_bytes] = displaced.counts;
+  for (std::uint64_t* const number :
+       {&displaced.provisional_since, &items, &expiring_items, &item_bytes}) {
+    *number = reader.take<std::uint64_t>();
+  }
+  if (reader.is_short() || !reader.rest().empty()) {
+    return std::nullopt;
+  }
+  return displaced;
 }
 
 std::optional<std::uint32_t> parse_marker(std::string_view text) noexcept {

@@ -3,15 +3,19 @@
 //   key                                     value
 //   's'                                     State
 //   't'                                     the last record of the journal that the tables hold
-//   'i' epoch:4 hash:6 key                  marks:1 cas:8 [flags:4] [expiry:8 due:8] value
+//   'u'                                     Displaced
+//   'i' epoch:4 hash:6 key                  marks:1 cas:8 [flags:4] [expiry:8 due:8]
+//                                           [epoch:4 size:1 version] value
 //   'x' epoch:4 due:8 key                   empty; one for each item that expires
 //   'r' epoch:4 key                         a record's bytes
+//   'r' epoch:4 'V' hash:2 key              the version of a client's key
 //
 // Numbers are big-endian, and times are Unix milliseconds. `hash` is the top of the key's XXH3,
 // and serves as the cursor of a scan. A flush starts a new epoch, which hides all older keys. `due`
 // is at most `expiry`, so a write that postpones an expiry leaves the 'x' key alone.
 //
-// Items belong to clients, and records are pairs of bytes that only the database's jobs see.
+// Items belong to clients, and records are pairs of bytes that only the database's jobs see. The
+// version in an item counts only while the records have the epoch that it names.
 //
 // Threads: pure functions.
 #pragma once
@@ -26,18 +30,47 @@
 
 namespace kvferry::durable {
 
-inline constexpr std::uint32_t kLayoutVersion = 2;
-/// Layout 2 adds only the journal. A directory without one is marked with this version, so that an
-/// earlier kvferry can open it.
+inline constexpr std::uint32_t kLayoutVersion = 3;
+/// Layout 2 adds the journal, and layout 3 adds versions in items and provisional counts. A
+/// directory is marked with the lowest layout that describes it, so that an earlier kvferry can
+/// open it.
+inline constexpr std::uint32_t kLayoutWithJournal = 2;
 inline constexpr std::uint32_t kLayoutWithoutJournal = 1;
 
 enum class Space : char { Items = 'i', Records = 'r', Expiries = 'x' };
 inline constexpr std::string_view kStateKey = "s";
+inline constexpr std::string_view kDisplacedKey = "u";
 inline constexpr std::size_t kSpacePrefixBytes = 5;
+/// A segment is the top of a key's hash.
+inline constexpr std::size_t kSegmentBytes = 2;
+inline constexpr std::uint64_t kCursorsPerSegment = std::uint64_t{1} << 32;
+/// The client's key follows this many bytes in the key of its version record.
+inline constexpr std::size_t kVersionKeyPrefixBytes = kSpacePrefixBytes + 1 + kSegmentBytes;
+inline constexpr std::size_t kVersionBytesMax = 255;
 /// All cursors are below this, so that JavaScript clients can hold them as numbers.
 inline constexpr std::uint64_t kCursorEnd = std::uint64_t{1} << 48;
 /// A scan returns multiples of this, so that a ring can drop the low bits to make room for its own.
 inline constexpr std::uint64_t kCursorStep = std::uint64_t{1} << 16;
+
+struct Counts {
+  std::uint64_t items = 0;
+  std::uint64_t expiring_items = 0;
+  std::uint64_t item_bytes = 0;
+
+  Counts& operator+=(const Counts& other) noexcept {
+    items += other.items;
+    expiring_items += other.expiring_items;
+    item_bytes += other.item_bytes;
+    return *this;
+  }
+  friend bool operator==(const Counts&, const Counts&) = default;
+};
+
+/// The items that the blind writes in the tables have replaced. See settlement.h.
+struct Displaced {
+  std::uint64_t provisional_since = 0;  // It corrects only a State with the same number.
+  Counts counts{};
+};
 
 /// What every commit stores besides its changes.
 struct State {
@@ -54,13 +87,21 @@ struct State {
   std::uint32_t purged_record_epoch = 0;
   bool has_records = false;  // A record has been stored in this epoch.
   bool is_closed = true;     // The last commit of an orderly close sets it.
+  // These two are stored only if one is set, which needs layout 3.
+  bool has_versioned_items = false;  // An item of this epoch may carry a version.
+  /// The first commit whose counts include items that blind writes have replaced, or 0.
+  std::uint64_t provisional_since = 0;
 
+  bool is_exact() const noexcept { return provisional_since == 0; }
+  bool needs_layout_3() const noexcept { return has_versioned_items || !is_exact(); }
   friend bool operator==(const State&, const State&) = default;
 };
 
 struct StoredItem {
   Item item{};
-  std::int64_t due_ms = 0;  // The time in its 'x' key, or 0 if it never expires.
+  std::int64_t due_ms = 0;     // The time in its 'x' key, or 0 if it never expires.
+  std::string_view version{};  // It is empty if the item carries none.
+  std::uint32_t version_epoch = 0;
 
   friend bool operator==(const StoredItem&, const StoredItem&) = default;
 };
@@ -76,10 +117,17 @@ struct KeyParts {
 void encode_space_prefix(Space space, std::uint32_t epoch, std::string& out);
 /// With an empty `parts.key`, the result precedes all keys at that position.
 void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::string& out);
+/// Takes the parts of the item's key.
+void encode_version_key(std::uint32_t epoch, const KeyParts& parts, std::string& out);
+/// Returns the lowest key above all keys that start with `prefix`, whose first byte is a Space.
+std::string end_of_prefix(std::string prefix);
+/// Returns the epoch of a key in any Space.
+std::uint32_t epoch_of(std::string_view key) noexcept;
 /// Returns the `hash` of a client's key, which is below kCursorEnd.
 std::uint64_t cursor_of_key(std::string_view key) noexcept;
 void encode_item(const StoredItem& stored, std::string& out);
 std::string encode_state(const State& state);
+std::string encode_displaced(const Displaced& displaced);
 std::string encode_marker(std::uint32_t version);
 
 // These return nothing for malformed bytes. Their results refer to their arguments.
@@ -87,6 +135,7 @@ std::string encode_marker(std::uint32_t version);
 std::optional<KeyParts> parse_key(Space space, std::string_view bytes) noexcept;
 std::optional<StoredItem> parse_item(std::string_view bytes) noexcept;
 std::optional<State> parse_state(std::string_view bytes) noexcept;
+std::optional<Displaced> parse_displaced(std::string_view bytes) noexcept;
 /// Returns the layout version that a marker file names.
 std::optional<std::uint32_t> parse_marker(std::string_view text) noexcept;
 

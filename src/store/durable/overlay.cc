@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstring>
+#include <memory>
 #include <ranges>
 #include <utility>
 
+#include "core/base/check.h"
 #include "store/cache/key.h"
-#include "store/durable/engine/snapshot.h"
+#include "store/durable/settlement.h"
 
 namespace kvferry::durable {
 namespace {
@@ -37,6 +39,9 @@ void Overlay::clear() {
   sealed_bytes_ = 0;
   dirty_.clear();
   sealed_.clear();
+  blind_.clear();
+  sealed_blind_.clear();
+  saved_blind_count_ = 0;
   read_key_.clear();
 }
 
@@ -58,13 +63,13 @@ void Overlay::prefetch(std::string_view key) {
   old_.prefetch_slot(hash);
 }
 
-base::Result<Overlay::Value> Overlay::find(std::string_view key) {
+/// Returns null unless the cache knows the key.
+const Entry* Overlay::find_cached(std::string_view key, std::uint64_t hash) {
   for (const std::uint64_t announced : announced_) {
     young_.prefetch_entry(announced);
     old_.prefetch_entry(announced);
   }
   announced_.clear();
-  const std::uint64_t hash = store::hash_of(key);
   const Entry* const young = young_.find(key, hash);
   const Entry* const entry = young != nullptr ? young : old_.find(key, hash);
   if (entry != nullptr && entry->kind != Entry::Kind::Unknown) {
@@ -72,6 +77,34 @@ base::Result<Overlay::Value> Overlay::find(std::string_view key) {
     if (young == nullptr && !entry->is_sealed && may_cache(entry->value_bytes)) {
       young_.add(key, hash, entry->kind, entry->value());
     }
+    return entry;
+  }
+  return nullptr;
+}
+
+std::optional<Overlay::Value> Overlay::find_recent(std::string_view key) {
+  if (const Entry* const entry = find_cached(key, store::hash_of(key))) {
+    return value_of(*entry);
+  }
+  if (key == read_key_) {
+    return Value(read_value_);
+  }
+  const std::shared_ptr<const Snapshot> snapshot =
+      engine_ == nullptr ? nullptr : engine_->snapshot();
+  const Entry* const entry = snapshot == nullptr ? nullptr : snapshot->layers().find(key);
+  if (entry == nullptr) {
+    return std::nullopt;
+  }
+  if (entry->kind != Entry::Kind::Present) {
+    return std::make_optional<Value>();
+  }
+  read_key_.assign(key);
+  return Value(read_value_.assign(entry->value()));
+}
+
+base::Result<Overlay::Value> Overlay::find(std::string_view key) {
+  const std::uint64_t hash = store::hash_of(key);
+  if (const Entry* const entry = find_cached(key, hash)) {
     return value_of(*entry);
   }
   if (key == read_key_) {
@@ -115,14 +148,52 @@ base::Result<void> Overlay::scan(const KeyRange& range, const PairVisitor& visit
   if (engine_ == nullptr || reach_ == Reach::Memory) {
     return engine_is_closed();
   }
+  return scan_over(*engine_, range, visit);
+}
+
+base::Result<void> Overlay::scan_recent(const KeyRange& range, const PairVisitor& visit) const {
+  if (engine_ == nullptr || reach_ == Reach::Memory) {
+    return engine_is_closed();
+  }
+  return scan_over(engine_->snapshot()->buffers(), range, visit);
+}
+
+base::Result<Counts> Overlay::displaced(const State& state) const {
+  if (engine_ == nullptr) {
+    return engine_is_closed();
+  }
+  const std::shared_ptr<const Snapshot> snapshot = engine_->snapshot();
+  const base::Result<State> committed = state_in(*snapshot, reach_);
+  auto total = committed ? displaced_in(snapshot->layers(), state, reach_) : committed.error();
+  if (!total) {
+    return total;
+  }
+  BlindWrites uncommitted;
+  if (committed->commit_number != state.commit_number) {
+    for (const Entry* const entry : sealed_blind_) {
+      uncommitted.add(*entry, 0);
+    }
+  }
+  for (const Entry* const entry : blind_) {
+    uncommitted.add(*entry, 0);
+  }
+  auto more = uncommitted.settle(0, state.item_epoch, *snapshot->layers().tables, reach_);
+  if (more) {
+    *more += *total;
+  }
+  return more;
+}
+
+base::Result<void> Overlay::scan_over(const Source& source, const KeyRange& range,
+                                      const PairVisitor& visit) const {
   const std::vector<const Entry*> changes = changes_in(range);
   auto next = changes.begin();
   return scan_changed(
-      *engine_, range, [&] { return next == changes.end() ? nullptr : *next++; }, visit);
+      source, range, [&] { return next == changes.end() ? nullptr : *next++; }, visit);
 }
 
 Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind,
-                      std::string_view value) {
+                      std::string_view value, std::size_t spare_bytes) {
   Entry* entry = young_.find(key, hash);
   if (entry != nullptr && (entry->is_saved ? entry->capacity_bytes >= value.size()
                                            : entry->value_bytes == value.size())) {
@@ -138,7 +209,8 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
     // Give a value that grows again spare room, so that a job that extends it many times does not
     // keep a copy of each version.
     const bool grows_again = entry != nullptr && entry->is_saved;
-    entry = &young_.add(key, hash, kind, value, grows_again ? value.size() / kSpareDivisor : 0);
+    entry = &young_.add(key, hash, kind, value,
+                        grows_again ? value.size() / kSpareDivisor : spare_bytes);
   }
   if (!std::exchange(entry->is_dirty, true)) {
     dirty_.push_back(entry);
@@ -146,7 +218,7 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
   return *entry;
 }
 
-std::size_t Overlay::set(std::string_view key, Value value) {
+std::size_t Overlay::set(std::string_view key, Value value, std::size_t spare_bytes) {
   const std::uint64_t hash = store::hash_of(key);
   const Entry* const before = find_entry(key, hash);
   Undo undo{.key = {},
@@ -157,7 +229,7 @@ std::size_t Overlay::set(std::string_view key, Value value) {
   if (before != nullptr && !is_saved) {
     undo_values_.append(before->value());
   }
-  Entry& entry = write(key, hash, kind_of(value), value.value_or(""));
+  Entry& entry = write(key, hash, kind_of(value), value.value_or(""), spare_bytes);
   if (!std::exchange(entry.is_saved, true)) {
     saved_.push_back(&entry);
   }
@@ -171,11 +243,18 @@ std::size_t Overlay::set(std::string_view key, Value value) {
   return is_saved ? undo.value_bytes : 0;
 }
 
+void Overlay::mark_blind(std::string_view key) {
+  const Entry* const entry = young_.find(key, store::hash_of(key));
+  KVF_CHECK(entry != nullptr && entry->is_dirty);
+  blind_.push_back(entry);
+}
+
 void Overlay::set_save_point() {
   for (Entry* const entry : saved_) {
     entry->is_saved = false;
   }
   saved_.clear();
+  saved_blind_count_ = blind_.size();
   undo_.clear();
   undo_values_.clear();
   if (undo_values_.capacity() > kUndoBytesKept) {
@@ -191,6 +270,7 @@ void Overlay::roll_back() {
     write(undo.key, store::hash_of(undo.key), undo.kind,
           std::string_view(undo_values_).substr(undo.value_at, undo.value_bytes));
   }
+  blind_.resize(saved_blind_count_);
   set_save_point();
 }
 
@@ -205,6 +285,9 @@ void Overlay::write_changes(Batch& batch) {
       batch.remove(entry->key());
     }
   }
+  for (const Entry* const entry : blind_) {
+    batch.mark_blind(entry->key());
+  }
 }
 
 void Overlay::seal() {
@@ -217,6 +300,9 @@ void Overlay::seal() {
   }
   sealed_.swap(dirty_);
   dirty_.clear();
+  sealed_blind_.swap(blind_);
+  blind_.clear();
+  read_key_.clear();  // It must not outlive the entries, because a flush changes version records.
   set_save_point();
   if (young_.used_bytes() >= generation_bytes_) {
     std::swap(young_, old_);
@@ -225,18 +311,44 @@ void Overlay::seal() {
   sealed_bytes_ = young_.used_bytes();
 }
 
+/// Also restores an item's key in the expiry index. A value that cannot be read is not restored.
+void Overlay::restore(const std::string& key) {
+  const auto value = find(key);
+  if (!value) {
+    return;
+  }
+  std::optional<KeyParts> parts = parse_key(Space::Items, key);
+  const std::int64_t due_ms =
+      parts ? parse_item(value->value_or("")).value_or(StoredItem{}).due_ms : 0;
+  set(key, *value);
+  if (parts && due_ms != 0) {
+    std::string expiry_key;
+    parts->position = static_cast<std::uint64_t>(due_ms);
+    encode_key(Space::Expiries, epoch_of(key), *parts, expiry_key);
+    set(expiry_key, "");
+  }
+}
+
 void Overlay::revert() {
   std::vector<std::string> keys;
-  keys.reserve(sealed_.size());
+  // The expiry index is restored from the items, because the engine may still show keys that blind
+  // writes have left there, and the flush of the failed batch may remove others.
+  std::vector<std::string> expiry_keys;
   for (const Entry* const entry : sealed_) {
-    keys.emplace_back(entry->key());
+    std::vector<std::string>& list = parse_key(Space::Expiries, entry->key()) ? expiry_keys : keys;
+    list.emplace_back(entry->key());
+    const std::optional<KeyParts> parts = parse_key(Space::Items, entry->key());
+    const StoredItem stored = parse_item(entry->value()).value_or(StoredItem{});
+    if (parts && !stored.version.empty()) {
+      encode_version_key(stored.version_epoch, *parts, keys.emplace_back());
+    }
   }
   clear();
+  for (const std::string& key : expiry_keys) {
+    set(key, std::nullopt);
+  }
   for (const std::string& key : keys) {
-    // A value that cannot be read cannot be restored either.
-    if (const auto value = find(key)) {
-      set(key, *value);
-    }
+    restore(key);
   }
   set_save_point();
 }

@@ -5,6 +5,9 @@
 // the young generation when it is sealed, and is committed before the next seal(), so the cache
 // never drops a change that the engine lacks.
 //
+// A cached version record goes out of date when its item gets a version. It is read only while the
+// item has none, so it is never in a younger generation than the item that overrides it.
+//
 // The engine is the ordered map on disk. To seal the changes is to close them as one commit.
 //
 // Lifetime: a view that find() returns is valid until the next call that is not const.
@@ -21,6 +24,8 @@
 #include "core/base/result.h"
 #include "store/durable/engine/batch.h"
 #include "store/durable/engine/entry_table.h"
+#include "store/durable/engine/snapshot.h"
+#include "store/durable/layout.h"
 
 namespace kvferry::durable {
 
@@ -32,7 +37,7 @@ class Overlay {
 
   /// Without an engine, every read that misses the cache fails.
   /// The engine must stay valid until it is replaced here.
-  void set_engine(const Source* engine) noexcept { engine_ = engine; }
+  void set_engine(const LayeredSource* engine) noexcept { engine_ = engine; }
   /// Forgets everything, and frees its memory.
   void clear();
 
@@ -41,13 +46,23 @@ class Overlay {
   /// Announces a find(). The cache misses of the keys that are announced together overlap.
   void prefetch(std::string_view key);
   base::Result<Value> find(std::string_view key);
+  /// Works like find(), but returns nothing unless the cache or a write buffer knows the key.
+  std::optional<Value> find_recent(std::string_view key);
   /// Counts the calls of find() whose result may not have been committed.
   std::uint64_t uncommitted_finds() const noexcept { return uncommitted_finds_; }
   /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
+  /// Works like scan(), but leaves out the engine's tables.
+  base::Result<void> scan_recent(const KeyRange& range, const PairVisitor& visit) const;
   /// Copies the change into the cache. A `value` of nothing removes the key. Returns the size of
   /// the value that it replaces, if that was set since the save point, and otherwise 0.
-  std::size_t set(std::string_view key, Value value);
+  /// The same job can extend the value by `spare_bytes` without a further copy.
+  std::size_t set(std::string_view key, Value value, std::size_t spare_bytes = 0);
+  /// Declares the set() just before a blind write. REQUIRES: find_recent() did not know the key.
+  void mark_blind(std::string_view key);
+  bool has_blind_writes() const noexcept { return !blind_.empty(); }
+  /// Returns by how much the counts of `state`, which has all changes, exceed the truth.
+  base::Result<Counts> displaced(const State& state) const;
 
   /// roll_back() undoes the calls of set() since the last set_save_point() or seal().
   void set_save_point();
@@ -64,6 +79,7 @@ class Overlay {
 
   /// Handles the failure of the sealed group's commit, by dropping all uncommitted changes. The
   /// failed batch may be in the engine's log, so the old values of its keys become the new changes.
+  /// So do those of the keys that a flush of that batch would change.
   void revert();
 
  private:
@@ -75,12 +91,17 @@ class Overlay {
   };
 
   Entry* find_entry(std::string_view key, std::uint64_t hash) const noexcept;
-  Entry& write(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value);
+  Entry& write(std::string_view key, std::uint64_t hash, Entry::Kind kind, std::string_view value,
+               std::size_t spare_bytes = 0);
+  const Entry* find_cached(std::string_view key, std::uint64_t hash);
+  base::Result<void> scan_over(const Source& source, const KeyRange& range,
+                               const PairVisitor& visit) const;
+  void restore(const std::string& key);
   bool may_cache(std::size_t value_bytes) const noexcept;
   std::vector<const Entry*> changes_in(const KeyRange& range) const;
 
   const std::size_t generation_bytes_;
-  const Source* engine_ = nullptr;
+  const LayeredSource* engine_ = nullptr;
   Reach reach_ = Reach::Disk;
   std::vector<std::uint64_t> announced_;
   std::uint64_t uncommitted_finds_ = 0;
@@ -89,6 +110,9 @@ class Overlay {
   std::size_t sealed_bytes_ = 0;
   std::vector<Entry*> dirty_;  // An entry that was hidden since is no longer marked as dirty.
   std::vector<Entry*> sealed_;
+  std::vector<const Entry*> blind_;
+  std::vector<const Entry*> sealed_blind_;
+  std::size_t saved_blind_count_ = 0;
   std::vector<Undo> undo_;
   std::vector<Entry*> saved_;  // The entries with `is_saved`.
   std::string undo_values_;

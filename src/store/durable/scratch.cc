@@ -42,7 +42,7 @@ bool Scratch::load(std::span<const std::string_view> keys, Need need, base::Inst
     loaded_.erase(std::ranges::unique(loaded_, {}, bytes_of).begin(), loaded_.end());
   }
   for (Loaded& loaded : loaded_) {
-    loaded.item = keyspace_.find_item(loaded.key.bytes);
+    loaded.item = need == Need::Nothing ? std::nullopt : keyspace_.find_item(loaded.key.bytes);
     if (!loaded.item) {
       continue;
     }
@@ -87,7 +87,7 @@ void Scratch::save() {
     store_.read(loaded.key, {.is_use = false}, now_,
                 store::ItemVisitor::to<&Scratch::on_item>(this));
     if (!found_) {
-      if (loaded.item) {
+      if (loaded.item || need_ == Need::Nothing) {
         keyspace_.remove_item(loaded.key.bytes);
       }
     } else if (need_ == Need::Attributes && loaded.item && found_->cas == loaded.item->cas) {

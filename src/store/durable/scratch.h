@@ -24,6 +24,7 @@ class Scratch {
  public:
   /// What a command needs of the items that it names.
   enum class Need : std::uint8_t {
+    Nothing,     // It replaces each item whatever that is, so the items are not read.
     Attributes,  // It neither reads nor keeps a value, so empty values stand in for the real ones.
     Values,
     ComparedValues,  // It may change a value and keep the CAS value.

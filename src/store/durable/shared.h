@@ -17,6 +17,7 @@
 
 #include "core/base/log.h"
 #include "core/base/result.h"
+#include "store/durable/count_board.h"
 #include "store/durable/database.h"
 #include "store/durable/port.h"
 #include "store/durable/reads/engine_gate.h"
@@ -47,6 +48,7 @@ struct Shared {
   std::string
       set_aside_path;  // The last that this process has made. Only the executor's thread uses it.
   EngineGate gate;
+  CountBoard counts;
 
   std::mutex mutex;
   std::condition_variable wakes_executor;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "store/durable/engine/tables.h"
+#include "store/durable/settlement.h"
 
 namespace kvferry::durable {
 namespace {
@@ -55,7 +56,8 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
   shared_.gate.close();
   engine_.reset();
   if (mode == Engine::Mode::ReadWrite) {
-    if (auto marked = directory_->mark(kLayoutVersion); !marked) {
+    if (auto marked = directory_->mark(std::max(directory_->layout(), kLayoutWithJournal));
+        !marked) {
       return marked;
     }
   }
@@ -63,7 +65,8 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
                               .mode = mode,
                               .write_buffer_bytes = share_bytes,
                               .block_cache_bytes = kBlockCacheShares * share_bytes,
-                              .compacts_by_itself = !shared_.is_damaged});
+                              .compacts_by_itself = !shared_.is_damaged},
+                             complete_table);
   // A compaction may hit damage and stop all writes before the journal has reached the tables. In
   // that case, open again without automatic compactions.
   if (!opened && mode == Engine::Mode::ReadWrite && is_damage(opened.error().text()) &&
@@ -132,6 +135,10 @@ base::Result<void> Storage::start() {
     return std::move(state).error();
   }
   committed_ = *state;
+  // Only an engine that cannot write has left blind writes in its journal.
+  if (auto counted = settle_counts(); !counted) {
+    return damaged_database(counted.error());
+  }
   committed_.last_cas += committed_.is_closed ? 0 : kCasSkippedAfterCrash;
   committed_.is_closed = false;
   if (writable) {
@@ -151,12 +158,26 @@ base::Result<void> Storage::start() {
   return {};
 }
 
+base::Result<void> Storage::settle_counts() {
+  // Without an engine, no failed batch is at hand, and the counts stay valid as they are.
+  if (engine_ != nullptr) {
+    auto displaced = displaced_in(engine_->snapshot()->layers(), committed_, Reach::Disk);
+    if (!displaced) {
+      return std::move(displaced).error();
+    }
+    committed_ = settled(committed_, *displaced);
+    shared_.counts.on_commit(committed_, false);
+  }
+  return {};
+}
+
 Commit Storage::prepare(Overlay* overlay, State& state) const {
   ++state.commit_number;
   Commit commit{.engine = engine_.get(), .state = state};
   commit.batch = std::make_unique<Batch>();
   if (overlay != nullptr) {
     overlay->write_changes(*commit.batch);
+    commit.has_blind_writes = overlay->has_blind_writes();
   }
   commit.batch->put(kStateKey, encode_state(state));
   return commit;
@@ -223,7 +244,7 @@ base::Result<void> Storage::finish() {
   // The journal holds everything, so these steps may fail. The flush is skipped after a failed
   // compaction, because it could wait for ever.
   if (engine_->background_failures() == 0 && engine_->flush()) {
-    [[maybe_unused]] const base::Result<void> marked = directory_->mark(kLayoutWithoutJournal);
+    [[maybe_unused]] const base::Result<void> marked = directory_->mark(layout_of_tables());
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -42,6 +43,12 @@ class Storage {
   /// Returns the state of the last commit that succeeded.
   const State& committed() const noexcept { return committed_; }
   void set_committed(const State& state) noexcept { committed_ = state; }
+  /// Returns the lowest layout that describes the committed data once it is in the tables.
+  std::uint32_t layout_of_tables() const noexcept {
+    return committed_.has_versioned_items ? kLayoutVersion : kLayoutWithoutJournal;
+  }
+  /// Makes the counts of committed() exact. REQUIRES: No write follows before the next reopen().
+  base::Result<void> settle_counts();
 
   /// Returns a commit of the changes in `overlay`, if that is set, and of `state`, whose commit
   /// number it advances.

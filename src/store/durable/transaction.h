@@ -24,9 +24,12 @@ namespace kvferry::durable {
 
 class Transaction {
  public:
-  /// Visitors must not call the transaction. A record visitor returns false to stop.
+  /// Visitors must not call the transaction. Those with a result return false to stop.
   using ItemVisitor = std::function<void(std::string_view key, const Item& item)>;
   using RecordVisitor = std::function<bool(std::string_view key, std::string_view value)>;
+  /// `version` is empty unless the item itself carries it; find_version() then has the answer.
+  using SegmentVisitor =
+      std::function<bool(std::string_view key, const Item& item, std::string_view version)>;
 
   /// Returns the Unix time, which stands still during a job.
   virtual std::int64_t now_ms() const = 0;
@@ -43,9 +46,11 @@ class Transaction {
   /// Refuses the job if it stores an item above `item_bytes_max`, which other nodes of a ring could
   /// not store. 0 sets no such limit.
   virtual void limit_items_for_peers(std::uint64_t item_bytes_max) = 0;
-  /// These begin to load what is cached for a key into the CPU cache. They accept any bytes.
+  /// With true, the job's next writes may replace items without reading them, if the database finds
+  /// that cheaper. Their results are the same, and the counts are settled later.
+  virtual void skip_lookups(bool skips) = 0;
+  /// Begins to load what is cached for a key into the CPU cache. It accepts any bytes.
   virtual void prefetch_item(std::string_view key) = 0;
-  virtual void prefetch_record(std::string_view key) = 0;
 
   // Commands of clients.
 
@@ -70,12 +75,29 @@ class Transaction {
   /// ends with cursor 0. It visits every item that exists throughout exactly once.
   virtual std::uint64_t scan_items(std::uint64_t cursor, std::size_t count,
                                    const ItemVisitor& visit) = 0;
-  /// The count includes expired items that have not been removed yet.
+  /// The count includes expired items that have not been removed yet. It may read the disk,
+  /// to settle the writes that have skipped their lookups.
   virtual std::uint64_t item_count() = 0;
-  /// Removes all items in constant time.
+  /// Removes all items in constant time. A job that uses versions must also call clear_records().
   virtual void clear_items() = 0;
 
+  // Versions. A key may have one, of 1 to 255 bytes, with or without an item, and keeps it when its
+  // item changes or goes. A segment is the top 16 bits of a key's 64-bit XXH3 hash.
+
+  /// It reads no item from the disk, and is cheapest after the key's item has been used.
+  virtual std::optional<std::string_view> find_version(std::string_view key) = 0;
+  /// An empty version removes that of the key.
+  virtual void set_version(std::string_view key, std::string_view version) = 0;
+  /// Visits each key that has a version in the segments from `first` to `last`, in any order. It
+  /// reads no item from the disk.
+  virtual void scan_versions(std::uint32_t first, std::uint32_t last,
+                             const RecordVisitor& visit) = 0;
+  /// Visits the items of those segments in the order of their hashes, with one scan.
+  virtual void scan_segments(std::uint32_t first, std::uint32_t last,
+                             const SegmentVisitor& visit) = 0;
+
   // Records. Keys and values are any bytes. Keys are not empty, and are ordered as unsigned bytes.
+  // Keys that begin with 'V' are reserved for versions.
 
   virtual std::optional<std::string_view> find_record(std::string_view key) = 0;
   /// Neither of these reads the disk.
@@ -84,7 +106,7 @@ class Transaction {
   /// Visits the records whose keys start with `prefix` and are not below `from`, in order.
   virtual void scan_records(std::string_view prefix, std::string_view from,
                             const RecordVisitor& visit) = 0;
-  /// Removes all records in constant time.
+  /// Removes all records and versions in constant time.
   virtual void clear_records() = 0;
 
  protected:
@@ -92,7 +114,7 @@ class Transaction {
 };
 
 /// Learns, within the same job, that a client of a DurableTarget has changed or removed the item
-/// of `key`, or all items if `key` is empty. It may use the records, but not the items.
+/// of `key`, or all items if `key` is empty. It may use records and versions, but not items.
 using ChangeHook = void (*)(Transaction& transaction, std::string_view key);
 
 }  // namespace kvferry::durable

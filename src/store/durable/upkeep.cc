@@ -17,9 +17,9 @@ constexpr base::Seconds kRepairDelayMax = std::chrono::hours(24);
 /// An item, its key in the expiry index and its version record each add about this much on disk.
 constexpr std::uint64_t kEntryOverheadBytes = 48;
 
-std::uint64_t live_bytes_of(const State& state) {
-  const std::uint64_t entries = state.items * (state.has_records ? 2 : 1) + state.expiring_items;
-  return state.item_bytes + entries * kEntryOverheadBytes;
+std::uint64_t live_bytes_of(const Counts& counts, bool has_records) {
+  const std::uint64_t entries = counts.items * (has_records ? 2 : 1) + counts.expiring_items;
+  return counts.item_bytes + entries * kEntryOverheadBytes;
 }
 
 bool awaits_purge(const State& state) {
@@ -116,7 +116,7 @@ void Upkeep::measure() {
       has_measured_rewrite_ = true;
     }
   }
-  account_.measure(usage, live_bytes_of(storage_.committed()));
+  account_.measure(usage, live_bytes_of(shared_.counts.counts(), storage_.committed().has_records));
   directory_bytes_ = usage.directory_bytes;
   measured_commit_ = storage_.committed().commit_number;
 }

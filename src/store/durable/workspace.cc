@@ -1,5 +1,6 @@
 #include "store/durable/workspace.h"
 
+#include <algorithm>
 #include <array>
 #include <fmt/format.h>
 #include <limits>
@@ -29,26 +30,45 @@ constexpr resp::ParserLimits kWholeRedisCommands{
 /// The job's outcome gives the reason.
 constexpr std::string_view kNotRunError = "ERR kvferry: the command was not run";
 
-bool is_plain_set(const redis::Command& command, std::span<const std::string_view> args) {
-  return command.id == redis::Id::Set && args.size() == 3;
+bool is_overwrite(const redis::Command& command, std::span<const std::string_view> args) {
+  constexpr std::array<std::string_view, 4> kTimeOptions = {"ex", "px", "exat", "pxat"};
+  if (command.id != redis::Id::Set) {
+    return command.id == redis::Id::Setex || command.id == redis::Id::Psetex ||
+           command.id == redis::Id::Mset;
+  }
+  const auto is_option = [args](std::string_view name) { return resp::is_word(args[3], name); };
+  return args.size() == 3 || (args.size() == 5 && std::ranges::any_of(kTimeOptions, is_option));
 }
 
 Scratch::Need need_of(const redis::Command& command, std::span<const std::string_view> args) {
-  return command.has(redis::Trait::NeedsOnlyAttributes) || is_plain_set(command, args)
-             ? Scratch::Need::Attributes
-             : Scratch::Need::Values;
+  if (is_overwrite(command, args)) {
+    return Scratch::Need::Nothing;
+  }
+  return command.has(redis::Trait::NeedsOnlyAttributes) ? Scratch::Need::Attributes
+                                                        : Scratch::Need::Values;
 }
 
-Scratch::Need need_of(Command command) {
-  switch (command) {
-    case Command::Set:
+/// With a mode or a CAS value to compare, `ms` depends on the old item.
+bool is_meta_overwrite(const memcache::Request& request) {
+  const auto has_flag = [&request](char letter) {
+    return memcache::has_meta_flag(request.line_text(), letter);
+  };
+  return request.command == Command::Ms && std::ranges::none_of(std::string_view("CIMN"), has_flag);
+}
+
+Scratch::Need need_of(const memcache::Request& request) {
+  if (request.command == Command::Set || is_meta_overwrite(request)) {
+    return Scratch::Need::Nothing;
+  }
+  switch (request.command) {
     case Command::Add:
     case Command::Replace:
     case Command::Cas:
     case Command::Delete:
       return Scratch::Need::Attributes;
     default:
-      return memcache::is_meta(command) ? Scratch::Need::ComparedValues : Scratch::Need::Values;
+      return memcache::is_meta(request.command) ? Scratch::Need::ComparedValues
+                                                : Scratch::Need::Values;
   }
 }
 
@@ -293,7 +313,7 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
   }
   // memcached's requests see the time in whole seconds.
   const base::Instant now(base::Instant::from_millis(now_ms()).seconds_part());
-  if (!scratch_.load(keys_, need_of(request.command), now)) {
+  if (!scratch_.load(keys_, need_of(request), now)) {
     reply.append("SERVER_ERROR kvferry: the command was not run\r\n");
     return ReplyCode::ServerError;
   }

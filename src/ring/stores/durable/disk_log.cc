@@ -12,7 +12,9 @@ namespace {
 
 class DiskItems final : public Items {
  public:
-  explicit DiskItems(durable::Transaction& transaction) : transaction_(transaction) {
+  /// `known` is null on a leader, which needs the version that each write replaces.
+  DiskItems(durable::Transaction& transaction, const KnownRecords* known, std::uint64_t slot)
+      : transaction_(transaction), known_(known), slot_(slot) {
     transaction.waive_size_limit();
   }
   virtual ~DiskItems() = default;
@@ -36,29 +38,37 @@ class DiskItems final : public Items {
             .bytes = item->value};
   }
   std::optional<TableEntry> find_record(std::string_view key) override {
-    write_version_record_key(key, record_key_);
-    return unpack_version_record(transaction_.find_record(record_key_).value_or(""));
+    return unpack_version_record(transaction_.find_version(key).value_or(""));
   }
   std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) override {
-    const std::optional<TableEntry> before = find_record(key);
+    std::optional<TableEntry> before;
+    if (!has_record_) {
+      before = find_record(key);
+    } else if (*has_record_) {
+      before.emplace();
+    }
     write_version_record(entry, record_);
-    transaction_.put_record(record_key_, record_);
+    transaction_.set_version(key, record_);
     return before;
   }
-  void prefetch(std::span<const std::string_view> keys, bool with_records) override {
+  void begin_effect(const EffectKey* overwritten) override {
+    has_record_ = known_ == nullptr || overwritten == nullptr
+                      ? std::nullopt
+                      : known_->has_record(slot_, overwritten->version);
+    transaction_.skip_lookups(has_record_.has_value());
+  }
+  void prefetch(std::span<const std::string_view> keys, bool /*with_records*/) override {
     for (const std::string_view key : keys) {
       transaction_.prefetch_item(key);
-      if (with_records) {
-        write_version_record_key(key, record_key_);
-        transaction_.prefetch_record(record_key_);
-      }
     }
   }
 
  private:
   durable::Transaction& transaction_;
+  const KnownRecords* known_;
+  const std::uint64_t slot_;
+  std::optional<bool> has_record_;  // For the key of the present effect, if that is known.
   std::string reply_;
-  std::string record_key_;
   std::string record_;
 };
 
@@ -107,7 +117,7 @@ Refusals DiskLogWork::refusals() const {
 }
 
 LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
-  DiskItems items(transaction);
+  DiskItems items(transaction, nullptr, work_.slot);
   transaction.limit_items_for_peers(work_.peer_item_bytes_max);
   StringExecution execution(work_, is_redis_, transaction.now_ms(), refusals(), scripts_);
   culprit_.reset();
@@ -132,8 +142,9 @@ LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
   return executed;
 }
 
-LogApplied DiskLogWork::apply(durable::Transaction& transaction) const {
-  DiskItems items(transaction);
+LogApplied DiskLogWork::apply(durable::Transaction& transaction, KnownRecords& known) const {
+  known.on_apply(work_);
+  DiskItems items(transaction, &known, work_.slot);
   StringApplication application(work_, is_redis_, transaction.now_ms());
   LogApplied applied = application.run(items);
   application.discard_missed(items);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "ring/model/store.h"
+#include "ring/stores/durable/known_records.h"
 #include "ring/stores/strings/refusals.h"
 #include "ring/stores/strings/script_terms.h"
 #include "store/durable/transaction.h"
@@ -34,7 +35,7 @@ class DiskLogWork {
   bool is_read_only() const noexcept { return work_.hard_state.empty(); }
   SyncListener* sync_listener() const noexcept { return work_.sync_listener; }
   LogExecuted execute(durable::Transaction& transaction);
-  LogApplied apply(durable::Transaction& transaction) const;
+  LogApplied apply(durable::Transaction& transaction, KnownRecords& known) const;
 
   /// Makes the next execute() answer more requests with the reply `error`, and all writes unless
   /// `may_write`. Returns false if the work must be rejected instead.

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "ring/stores/durable/record_format.h"
 #include "ring/stores/resp_text.h"
@@ -33,16 +32,28 @@ Written rolled_back_write(std::string_view error, std::size_t command) {
 
 }  // namespace
 
+Loaded loaded_of(const TableEntry& entry, const durable::Item* item) {
+  Loaded loaded{.outcome = StoreOutcome::Done, .item = {.version = entry.version}};
+  if (item != nullptr && item->value.size() > kWholeValueBytesMax) {
+    loaded.outcome = StoreOutcome::Rejected;
+  } else if (item != nullptr) {
+    loaded.item.expiry = expiry_of_item(*item);
+    loaded.item.value = {
+        .flags = item->client_flags, .cas = entry.cas, .bytes = std::string(item->value)};
+  }
+  return loaded;
+}
+
 TableEntry DiskReplica::find_entry(std::string_view key) {
-  const std::optional<std::string_view> record = transaction_.find_record(version_record_key(key));
-  return unpack_version_record(record.value_or("")).value_or(TableEntry{});
+  return unpack_version_record(transaction_.find_version(key).value_or("")).value_or(TableEntry{});
 }
 
 void DiskReplica::put_entry(std::string_view key, const TableEntry& entry) {
   if (entry.version.is_zero()) {
-    transaction_.remove_record(version_record_key(key));
+    known_.on_erased(find_entry(key).version);
+    transaction_.set_version(key, {});
   } else {
-    transaction_.put_record(version_record_key(key), pack_version_record(entry));
+    transaction_.set_version(key, pack_version_record(entry));
   }
 }
 
@@ -86,7 +97,7 @@ Inspection DiskReplica::inspect(std::span<const std::string> keys, Detail detail
   Inspection inspection{.outcome = StoreOutcome::Done};
   inspection.keys.reserve(keys.size());
   for (const std::string& key : keys) {
-    KeyState state{.version = find_entry(key).version};
+    KeyState state;
     if (detail != Detail::VersionOnly) {
       const std::optional<durable::Item> item = find_item(key);
       state.expiry = expiry_of_item(item);
@@ -94,6 +105,7 @@ Inspection DiskReplica::inspect(std::span<const std::string> keys, Detail detail
         state.digest = string_digest(item->value, item->client_flags);
       }
     }
+    state.version = find_entry(key).version;
     inspection.keys.push_back(state);
   }
   return inspection;
@@ -112,9 +124,9 @@ Inspection DiskReplica::read(std::span<const std::string> keys, std::string_view
   inspection.keys.reserve(keys.size());
   TableEntry entry;
   for (const std::string& key : keys) {
-    entry = find_entry(key);
     const bool is_present =
         notes.shows_presence ? dialect_.is_hit(reply) : find_item(key).has_value();
+    entry = find_entry(key);
     inspection.keys.push_back(
         {.version = entry.version, .expiry = is_present ? kPersistent : kAbsent});
   }
@@ -178,17 +190,27 @@ Written DiskReplica::run_commands(const Write& write, std::uint64_t& cas) {
 }
 
 Loaded DiskReplica::load(const std::string& key) {
-  const TableEntry entry = find_entry(key);
-  Loaded loaded{.outcome = StoreOutcome::Done, .item = {.version = entry.version}};
   const std::optional<durable::Item> item = find_item(key);
-  if (item && item->value.size() > kWholeValueBytesMax) {
-    loaded.outcome = StoreOutcome::Rejected;
-  } else if (item) {
-    loaded.item.expiry = expiry_of_item(item);
-    loaded.item.value = {
-        .flags = item->client_flags, .cas = entry.cas, .bytes = std::string(item->value)};
+  Loaded loaded = loaded_of({}, item ? &*item : nullptr);
+  const TableEntry entry = find_entry(key);
+  loaded.item.version = entry.version;
+  if (loaded.item.is_present()) {
+    loaded.item.value.cas = entry.cas;
   }
   return loaded;
+}
+
+bool DiskReplica::install_value(const std::string& key, const Item& item) {
+  if (!item.is_present() || has_passed(item.expiry)) {
+    transaction_.remove_item(key);
+    return true;
+  }
+  transaction_.skip_lookups(true);
+  return static_cast<Encoding>(item.value.encoding) == Encoding::String &&
+         transaction_.put_item(key, {.value = item.value.bytes,
+                                     .expiry_ms = item_expiry_ms(item.expiry),
+                                     .client_flags = item.value.flags,
+                                     .is_base64_key = !is_redis_ && needs_base64(key)});
 }
 
 StoreOutcome DiskReplica::install(const std::string& key, const Item& item) {
@@ -196,13 +218,8 @@ StoreOutcome DiskReplica::install(const std::string& key, const Item& item) {
     const bool is_erase = !item.is_present() && item.version.is_zero();
     return is_erase ? StoreOutcome::Done : StoreOutcome::Rejected;
   }
-  if (!item.is_present() || has_passed(item.expiry)) {
-    transaction_.remove_item(key);
-  } else if (static_cast<Encoding>(item.value.encoding) != Encoding::String ||
-             !transaction_.put_item(key, {.value = item.value.bytes,
-                                          .expiry_ms = item_expiry_ms(item.expiry),
-                                          .client_flags = item.value.flags,
-                                          .is_base64_key = !is_redis_ && needs_base64(key)})) {
+  if (!install_value(key, item)) {
+    known_.forget();
     return StoreOutcome::Rejected;
   }
   put_entry(key, {.version = item.version, .cas = std::max(item.value.cas, kInitialCas)});
@@ -210,22 +227,22 @@ StoreOutcome DiskReplica::install(const std::string& key, const Item& item) {
 }
 
 Listing DiskReplica::list(std::uint32_t first, std::uint32_t last) {
-  KVF_CHECK(first <= last && first / kSegmentsPerPrefixByte == last / kSegmentsPerPrefixByte);
   Listing listing{.outcome = StoreOutcome::Done};
-  const std::string begin = segment_prefix(first);
-  const std::string end = segment_prefix(last);
-  // The shared prefix ends a scan that would otherwise pass over all later deleted records.
-  const std::string shared = first == last ? begin : begin.substr(0, kSegmentPrefixBytes - 1);
-  transaction_.scan_records(shared, begin, [&](std::string_view key, std::string_view value) {
-    if (key.substr(0, kSegmentPrefixBytes) > end) {
-      return false;
-    }
-    if (const std::optional<TableEntry> entry = unpack_version_record(value)) {
-      listing.records.push_back({std::string(key.substr(kSegmentPrefixBytes)), entry->version});
+  transaction_.scan_versions(first, last, [&](std::string_view key, std::string_view version) {
+    if (const std::optional<TableEntry> entry = unpack_version_record(version)) {
+      listing.records.push_back({std::string(key), entry->version});
     }
     return true;
   });
   return listing;
+}
+
+void DiskReplica::walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit) {
+  transaction_.scan_segments(
+      first, last, [&](std::string_view key, const durable::Item& item, std::string_view version) {
+        const std::optional<TableEntry> entry = unpack_version_record(version);
+        return !entry || visit(key, *entry, item);
+      });
 }
 
 ScanPage DiskReplica::scan(std::string_view cursor) {

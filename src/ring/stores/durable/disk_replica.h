@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -15,20 +16,30 @@
 
 #include "ring/model/store.h"
 #include "ring/stores/dialect.h"
+#include "ring/stores/durable/known_records.h"
 #include "ring/stores/version_table.h"
 #include "store/durable/transaction.h"
 
 namespace kvferry::convergence {
 
+/// Returns what Store::load() reports for a key. `item` is null if the key has no value.
+Loaded loaded_of(const TableEntry& entry, const durable::Item* item);
+
 class DiskReplica {
  public:
+  /// It returns false to stop, and must not use the replica.
+  using KeyVisitor =
+      std::function<bool(std::string_view key, const TableEntry& entry, const durable::Item& item)>;
+
   /// `is_redis` selects the protocol of commands and replies.
-  DiskReplica(durable::Transaction& transaction, bool is_redis) noexcept
+  DiskReplica(durable::Transaction& transaction, KnownRecords& known, bool is_redis) noexcept
       : transaction_(transaction),
+        known_(known),
         is_redis_(is_redis),
         dialect_(is_redis ? embedded_redis_dialect() : memcached_dialect()) {}
 
   durable::Transaction& transaction() const noexcept { return transaction_; }
+  KnownRecords& known_records() const noexcept { return known_; }
 
   Inspection inspect(std::span<const std::string> keys, Detail detail);
   Inspection read(std::span<const std::string> keys, std::string_view command);
@@ -37,13 +48,18 @@ class DiskReplica {
   Loaded load(const std::string& key);
   StoreOutcome install(const std::string& key, const Item& item);
   /// Returns the versions of the keys in the segments from `first` to `last`. A segment is a range
-  /// of key hashes. The prefixes of the two may differ only in their last byte.
+  /// of key hashes.
   Listing list(std::uint32_t first, std::uint32_t last);
+  /// Visits the values of those segments that carry their versions, with one scan in the order of
+  /// their hashes. That leaves tombstones, large values and values of layout 2 to load().
+  void walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit);
   /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
   ScanPage scan(std::string_view cursor);
 
  private:
+  /// It is cheapest after the key's item has been read.
   TableEntry find_entry(std::string_view key);
+  bool install_value(const std::string& key, const Item& item);
   void put_entry(std::string_view key, const TableEntry& entry);
   std::optional<durable::Item> find_item(std::string_view key);
   Expiry find_expiry(std::string_view key);
@@ -54,6 +70,7 @@ class DiskReplica {
   Written run_commands(const Write& write, std::uint64_t& cas);
 
   durable::Transaction& transaction_;
+  KnownRecords& known_;
   const bool is_redis_;
   const Dialect& dialect_;
 };

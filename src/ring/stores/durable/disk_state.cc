@@ -57,7 +57,7 @@ bool has_all_writes(const DiskHeader& saved, const DiskHeader& now) {
 
 bool has_version_records(durable::Transaction& transaction) {
   bool is_found = false;
-  transaction.scan_records(kVersionRecordPrefix, {}, [&](std::string_view, std::string_view) {
+  transaction.scan_versions(0, (1U << kSegmentBits) - 1, [&](std::string_view, std::string_view) {
     is_found = true;
     return false;
   });
@@ -125,8 +125,8 @@ void forget_disk_version(durable::Transaction& transaction, std::string_view key
     }
     return;
   }
-  if (const std::string record = version_record_key(key); transaction.find_record(record)) {
-    transaction.remove_record(record);
+  if (transaction.find_version(key)) {
+    transaction.set_version(key, {});
     transaction.remove_record(kTrustRecordKey);
   }
 }

@@ -93,9 +93,11 @@ class DurableStore final : public ServerStore {
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     refresh_state();
-    submit(OnRefusal::Reject, std::move(done),
-           [copy = std::make_shared<DiskLogWork>(work, context_.options.is_redis)](
-               DiskReplica& disk) { return copy->apply(disk.transaction()); });
+    submit(
+        OnRefusal::Reject, std::move(done),
+        [copy = std::make_shared<DiskLogWork>(work, context_.options.is_redis)](DiskReplica& disk) {
+          return copy->apply(disk.transaction(), disk.known_records());
+        });
   }
 
   void load(const std::string& key, const LoadTerms& /*terms*/, Done<Loaded> done) override {
@@ -297,6 +299,7 @@ class DurableStore final : public ServerStore {
           if (wipes) {
             disk.transaction().clear_items();
             disk.transaction().clear_records();
+            disk.known_records().forget();
           }
           save_disk_state(disk.transaction(), path, state, is_relaxed);
           return StoreOutcome::Done;

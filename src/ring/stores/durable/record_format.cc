@@ -3,28 +3,11 @@
 #include <array>
 
 #include "ring/model/codec.h"
+#include "store/durable/layout.h"
 
 namespace kvferry::convergence {
 
-static_assert(kSegmentBits == 16, "a record's key has two bytes for its segment");
-
-std::string segment_prefix(std::uint32_t segment) {
-  std::string prefix(kVersionRecordPrefix);
-  prefix += static_cast<char>(segment >> 8U);
-  prefix += static_cast<char>(segment & 0xffU);
-  return prefix;
-}
-
-void write_version_record_key(std::string_view item_key, std::string& out) {
-  out.clear();
-  out.append(segment_prefix(segment_of(item_key))).append(item_key);
-}
-
-std::string version_record_key(std::string_view item_key) {
-  std::string key;
-  write_version_record_key(item_key, key);
-  return key;
-}
+static_assert(kSegmentBits == 8 * durable::kSegmentBytes, "the database has the same segments");
 
 std::string hard_state_record_key(std::uint64_t slot) {
   return std::string(kHardStateRecordPrefix) + encode(slot);

@@ -3,8 +3,9 @@
 //   "M", slot (8, little-endian)            a range's hard state, as the engine encoded it
 //   "S"                                     kSavedStateFormat and a DiskHeader
 //   "T"                                     empty; the trust record (see README.md)
-//   "V", segment (2, big-endian), item key  the version (16), then the CAS value (8, little-endian)
-//                                           unless that is kInitialCas
+//
+// What the database keeps as the version of a key is the ring's version (16), and then the CAS
+// value (8, little-endian) unless that is kInitialCas.
 //
 // The header's format byte also versions the other records.
 //
@@ -13,7 +14,6 @@
 // Threads: pure functions.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,10 +27,7 @@ namespace kvferry::convergence {
 inline constexpr std::string_view kHardStateRecordPrefix = "M";
 inline constexpr std::string_view kHeaderRecordKey = "S";
 inline constexpr std::string_view kTrustRecordKey = "T";
-inline constexpr std::string_view kVersionRecordPrefix = "V";
-/// The item's key follows this many bytes in the key of its version record.
-inline constexpr std::size_t kSegmentPrefixBytes = kVersionRecordPrefix.size() + 2;
-/// So many adjacent segments differ only in the last of those bytes.
+/// One scan lists at most this many adjacent segments.
 inline constexpr std::uint32_t kSegmentsPerPrefixByte = 256;
 
 struct DiskHeader {
@@ -45,9 +42,6 @@ struct DiskHeader {
   }
 };
 
-/// Returns the prefix that the keys of a segment's version records share.
-std::string segment_prefix(std::uint32_t segment);
-std::string version_record_key(std::string_view item_key);
 std::string hard_state_record_key(std::uint64_t slot);
 
 /// The expiry of `entry` is not stored, because the item has its exact one.
@@ -55,8 +49,7 @@ std::string pack_version_record(const TableEntry& entry);
 /// Returns nothing if `bytes` are malformed.
 std::optional<TableEntry> unpack_version_record(std::string_view bytes);
 
-/// These replace the content of `out` with version_record_key() and pack_version_record().
-void write_version_record_key(std::string_view item_key, std::string& out);
+/// Replaces the content of `out` with pack_version_record().
 void write_version_record(const TableEntry& entry, std::string& out);
 
 }  // namespace kvferry::convergence

@@ -16,7 +16,7 @@ class ReplicaJobs::Job final : public durable::Job {
       result_ = {};
       return;
     }
-    DiskReplica replica(transaction, is_redis_);
+    DiskReplica replica(transaction, *known_, is_redis_);
     result_ = work_(replica);
     if (terms_.needs_fsync) {
       transaction.require_fsync();
@@ -40,6 +40,7 @@ class ReplicaJobs::Job final : public durable::Job {
 
  private:
   ReplicaJobs& owner_;  // Only finish() may use it.
+  const std::shared_ptr<KnownRecords> known_ = owner_.known_;
   const bool is_redis_;
   const Terms terms_;
   Work work_;
@@ -64,6 +65,7 @@ void ReplicaJobs::submit(Terms terms, Work work, Waiter waiter) {
 }
 
 void ReplicaJobs::abandon() {
+  known_ = std::make_shared<KnownRecords>();
   client_ = std::make_unique<durable::Client>(loop_, database_);
   for (Waiter& waiter : std::exchange(waiters_, {})) {
     waiter({.status = durable::JobStatus::Failed}, nullptr);

@@ -61,6 +61,9 @@ class ReplicaJobs {
   const std::shared_ptr<durable::Database> database_;
   const bool is_redis_;
   std::unique_ptr<durable::Client> client_;
+  /// Only jobs use it. abandon() replaces it, because a store that has closed may have lost
+  /// records.
+  std::shared_ptr<KnownRecords> known_ = std::make_shared<KnownRecords>();
   std::deque<Waiter> waiters_;
   std::uint64_t finished_count_ = 0;
 };

@@ -67,6 +67,7 @@ LogApplied StringApplication::run(Items& items) {
     const Effect& effect = at.element();
     Expiry expiry = kAbsent;
     const bool replaces = effect.kind == Effect::Kind::Overwrite && !effect.command.empty();
+    items.begin_effect(replaces && effect.keys.size() == 1 ? &effect.keys.front() : nullptr);
     const bool is_same = run_commands(effect, items, expiry) &&
                          (replaces || std::ranges::none_of(effect.keys, is_missed));
     if (!is_same) {

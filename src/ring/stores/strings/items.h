@@ -38,6 +38,9 @@ class Items {
   virtual std::optional<TableEntry> find_record(std::string_view key) = 0;
   /// Returns the record that `entry` replaces.
   virtual std::optional<TableEntry> swap_record(std::string_view key, const TableEntry& entry) = 0;
+  /// Precedes the calls for each effect. `overwritten` is its key if the effect does not depend on
+  /// the old value, and otherwise null. Of swap_record()'s result, only the presence is then used.
+  virtual void begin_effect(const EffectKey* /*overwritten*/) {}
   /// Loads what the next calls need into the CPU cache.
   virtual void prefetch(std::span<const std::string_view> /*keys*/, bool /*with_records*/) {}
   /// With true, other threads see no further change until the call with false.

@@ -41,7 +41,7 @@ std::optional<Change> take_change(std::string_view& bytes) noexcept {
   const std::size_t value_bytes = be32toh(sizes[1]);
   const std::string_view rest = bytes.substr(kChangeHeadBytes);
   const bool is_known = kind == Change::Kind::Put || kind == Change::Kind::Remove ||
-                        kind == Change::Kind::RemoveRange;
+                        kind == Change::Kind::RemoveRange || kind == Change::Kind::MarkBlind;
   if (!is_known || key_bytes > rest.size() || value_bytes > rest.size() - key_bytes) {
     return std::nullopt;
   }

@@ -21,7 +21,7 @@
 namespace kvferry::durable {
 
 struct Change {
-  enum class Kind : char { Put = 'p', Remove = 'd', RemoveRange = 'r' };
+  enum class Kind : char { Put = 'p', Remove = 'd', RemoveRange = 'r', MarkBlind = 'b' };
 
   Kind kind = Kind::Put;
   std::string_view key{};
@@ -36,6 +36,8 @@ class Batch {
   void remove(std::string_view key) { add({Change::Kind::Remove, key, {}}); }
   /// The keys go only with the next flush. REQUIRES: Nothing reads or writes `range` any more.
   void remove(const KeyRange& range) { add({Change::Kind::RemoveRange, range.begin, range.end}); }
+  /// Declares that an earlier change of this batch is a blind write. See blind_writes.h.
+  void mark_blind(std::string_view key) { add({Change::Kind::MarkBlind, key, {}}); }
 
   std::string_view changes() const noexcept { return changes_; }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <pthread.h>
 #include <utility>
+#include <vector>
 
 #include "core/base/check.h"
 #include "core/base/number_text.h"
@@ -14,40 +15,79 @@ namespace {
 /// From this size on, a batch's write-back starts early, and overlaps its insertion into the
 /// buffer. For a smaller batch the extra system call costs more than it saves.
 constexpr std::size_t kOverlappedBatchBytesMin = std::size_t{16} << 10;
+/// A flush starts to load the entry that lies this far ahead into the CPU cache.
+constexpr std::size_t kTableLookAhead = 8;
 
-/// Passes `visit` the changes for a new table file. `layers` must consist of one buffer.
-void list_table(const Layers& layers, const Tables::ChangeVisitor& visit) {
-  const std::vector<KeyRange>& removed = layers.active->removed_ranges();
+/// Returns the entries of one buffer in key order.
+std::vector<const Entry*> sorted_entries(const Layers& layers) {
+  std::vector<const Entry*> entries;
+  BufferCursor cursor(layers, {});
+  while (const Entry* const entry = cursor.next()) {
+    entries.push_back(entry);
+  }
+  return entries;
+}
+
+/// Returns the last change of each key, in key order.
+std::vector<Change> sorted_changes(const Batch& batch) {
+  std::vector<Change> changes;
+  std::string_view rest = batch.changes();
+  while (const std::optional<Change> change = take_change(rest)) {
+    changes.push_back(*change);
+  }
+  std::ranges::stable_sort(changes, {}, &Change::key);
+  const auto same_key = [](const Change& one, const Change& other) { return one.key == other.key; };
+  changes.erase(changes.begin(), std::unique(changes.rbegin(), changes.rend(), same_key).base());
+  return changes;
+}
+
+/// Passes `visit` the changes for a new table file. Those of `more` override the entries.
+void list_table(std::span<const KeyRange> removed, std::span<const Entry* const> entries,
+                std::span<const Change> more, const Tables::ChangeVisitor& visit) {
   for (const KeyRange& range : removed) {
     visit({Change::Kind::RemoveRange, range.begin, range.end});
   }
-  BufferCursor cursor(layers, {});
-  while (const Entry* const entry = cursor.next()) {
-    const auto holds_key = [entry](const KeyRange& range) { return range.contains(entry->key()); };
+  const auto pass = [&](const Change& change) {
+    const auto holds_key = [&change](const KeyRange& range) { return range.contains(change.key); };
     if (std::ranges::none_of(removed, holds_key)) {
-      visit({entry->kind == Entry::Kind::Present ? Change::Kind::Put : Change::Kind::Remove,
-             entry->key(), entry->value()});
+      visit(change);
+    }
+  };
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    const Entry& entry = *entries[i];
+    prefetch_content(*entries[std::min(i + kTableLookAhead, entries.size() - 1)]);
+    for (; !more.empty() && more.front().key < entry.key(); more = more.subspan(1)) {
+      pass(more.front());
+    }
+    if (more.empty() || more.front().key != entry.key()) {
+      pass({entry.kind == Entry::Kind::Present ? Change::Kind::Put : Change::Kind::Remove,
+            entry.key(), entry.value()});
     }
   }
+  std::ranges::for_each(more, pass);
 }
 
 }  // namespace
 
-base::Result<std::unique_ptr<Engine>> Engine::open(const Options& options) {
+base::Result<std::unique_ptr<Engine>> Engine::open(const Options& options,
+                                                   TableCompleter complete_table) {
   auto tables = Tables::open(options);
   if (!tables) {
     return std::move(tables).error();
   }
-  std::unique_ptr<Engine> engine(new Engine(options, std::move(tables).value()));
+  std::unique_ptr<Engine> engine(
+      new Engine(options, std::move(tables).value(), std::move(complete_table)));
   if (auto recovered = engine->recover(options); !recovered) {
     return std::move(recovered).error();
   }
   return engine;
 }
 
-Engine::Engine(const Options& options, std::unique_ptr<Tables> tables)
+Engine::Engine(const Options& options, std::unique_ptr<Tables> tables,
+               TableCompleter complete_table)
     : buffer_bytes_(options.write_buffer_bytes),
       tables_(std::move(tables)),
+      complete_table_(std::move(complete_table)),
       journal_(options.path) {}
 
 Engine::~Engine() {
@@ -194,8 +234,20 @@ base::Result<void> Engine::flush() {
 }
 
 base::Result<void> Engine::flush_frozen(std::uint64_t sequence) {
-  const Layers frozen{.sequence = sequence, .active = snapshot()->layers().frozen};
-  auto added = tables_->add([&](const Tables::ChangeVisitor& visit) { list_table(frozen, visit); });
+  Layers frozen = snapshot()->layers();
+  frozen.sequence = sequence;
+  frozen.active = std::exchange(frozen.frozen, nullptr);
+  const std::vector<const Entry*> entries = sorted_entries(frozen);
+  Batch more;
+  base::Result<void> added =
+      complete_table_ ? complete_table_(frozen, entries, more) : base::Result<void>();
+  frozen.tables.reset();  // The view would keep dead data through the wait for compactions.
+  if (added) {
+    const std::vector<Change> changes = sorted_changes(more);
+    added = tables_->add([&](const Tables::ChangeVisitor& visit) {
+      list_table(frozen.active->removed_ranges(), entries, changes, visit);
+    });
+  }
   if (!added) {
     return added;
   }

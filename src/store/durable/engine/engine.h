@@ -11,10 +11,12 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -30,19 +32,26 @@ namespace kvferry::durable {
 /// The engine keeps the sequence number of the last batch in the tables under this key, in decimal.
 inline constexpr std::string_view kFlushedSequenceKey = "t";
 
-class Engine final : public Source {
+class Engine final : public LayeredSource {
  public:
   using Mode = Tables::Mode;
   using Options = Tables::Options;
   static constexpr std::size_t kWriteBuffers = 2;
 
-  static base::Result<std::unique_ptr<Engine>> open(const Options& options);
+  /// Adds changes to the table of a buffer, which override those of the buffer. `layers` has that
+  /// buffer as its active one, and `entries` are its entries in key order. It runs on the engine's
+  /// thread, and its error fails the flush.
+  using TableCompleter = std::function<base::Result<void>(
+      const Layers& layers, std::span<const Entry* const> entries, Batch& more)>;
+
+  static base::Result<std::unique_ptr<Engine>> open(const Options& options,
+                                                    TableCompleter complete_table = {});
   ~Engine() override;
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
 
   /// Returns the data of all writes that have succeeded. It never waits for the disk.
-  std::shared_ptr<const Snapshot> snapshot() const;
+  std::shared_ptr<const Snapshot> snapshot() const override;
   base::Result<bool> get(std::string_view key, std::string& value, Reach reach) const override {
     return snapshot()->get(key, value, reach);
   }
@@ -80,7 +89,7 @@ class Engine final : public Source {
   std::uint64_t unmerged_tables() const { return tables_->unmerged_count(); }
 
  private:
-  Engine(const Options& options, std::unique_ptr<Tables> tables);
+  Engine(const Options& options, std::unique_ptr<Tables> tables, TableCompleter complete_table);
 
   base::Result<void> recover(const Options& options);
   base::Result<void> status() const;
@@ -95,6 +104,7 @@ class Engine final : public Source {
 
   const std::size_t buffer_bytes_;
   const std::unique_ptr<Tables> tables_;
+  const TableCompleter complete_table_;
   std::atomic<std::uint64_t> failed_flushes_{0};
   std::atomic<std::uint64_t> drop_count_{0};
 

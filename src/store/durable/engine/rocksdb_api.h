@@ -20,7 +20,7 @@
   X(free) X(get_options_from_string) X(get_pinned) X(ingest_external_file)                        \
   X(ingestexternalfileoptions_create) X(ingestexternalfileoptions_destroy)                        \
   X(ingestexternalfileoptions_set_move_files) X(iter_destroy) X(iter_get_error) X(iter_key)       \
-  X(iter_next) X(iter_seek) X(iter_valid) X(iter_value) X(open) X(open_for_read_only)             \
+  X(iter_next) X(iter_seek) X(iter_valid) X(iter_value) X(open_column_families)                   \
   X(options_create) X(options_destroy) X(options_set_db_log_dir) X(pinnableslice_destroy)         \
   X(pinnableslice_value) X(property_value) X(readoptions_create) X(readoptions_destroy)           \
   X(readoptions_set_fill_cache) X(readoptions_set_iterate_upper_bound)                            \
@@ -30,7 +30,8 @@
   X(write) X(writebatch_create) X(writebatch_delete) X(writebatch_delete_range)                   \
   X(writebatch_destroy) X(writebatch_put) X(writeoptions_create) X(writeoptions_destroy)          \
   X(writeoptions_disable_WAL) X(writeoptions_set_sync) X(disable_file_deletions)                  \
-  X(enable_file_deletions)
+  X(enable_file_deletions) X(open_for_read_only_column_families) X(batched_multi_get_cf)          \
+  X(column_family_handle_destroy)
 // clang-format on
 
 namespace kvferry::durable {

@@ -1,4 +1,6 @@
 // Implements Tables with the C interface of RocksDB.
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <fcntl.h>
@@ -44,13 +46,16 @@ constexpr const char* kNewFileOptions =
 std::string options_text(const Tables::Options& options) {
   // Indexes and filters are partitioned and cached, so that memory does not grow with the data.
   // Preallocation is off, because it takes space that a SpaceAccount does not see.
+  // The first level grows with the write buffers, so that a few small files do not cause a rewrite
+  // of all data.
+  constexpr std::size_t kBuffersPerFirstLevel = 8;
   return fmt::format(
       "create_if_missing={};paranoid_checks=true;wal_recovery_mode={};"
       "disable_auto_compactions={};allow_fallocate=false;info_log_level=HEADER_LEVEL;"
       "max_open_files={};table_cache_numshardbits=2;max_file_opening_threads=1;"
       "max_background_jobs=2;max_bgerror_resume_count=0;bytes_per_sync=1048576;"
       "stats_dump_period_sec=0;stats_persist_period_sec=0;max_manifest_file_size=67108864;"
-      "write_buffer_size={};"
+      "write_buffer_size={};max_bytes_for_level_base={};"
       "level_compaction_dynamic_level_bytes=true;target_file_size_multiplier=2;"
       "compression=kNoCompression;bottommost_compression=kLZ4Compression;"
       "block_based_table_factory={{block_cache={{capacity={};num_shard_bits=1}};"
@@ -60,7 +65,7 @@ std::string options_text(const Tables::Options& options) {
       options.mode == Tables::Mode::Create,
       options.mode == Tables::Mode::Strict ? "kAbsoluteConsistency" : "kPointInTimeRecovery",
       !options.compacts_by_itself, options.open_files_max, options.write_buffer_bytes,
-      options.block_cache_bytes);
+      kBuffersPerFirstLevel * options.write_buffer_bytes, options.block_cache_bytes);
 }
 
 /// Reads a new table back into the page cache. RocksDB's file writer evicts its output, although
@@ -73,9 +78,12 @@ void load_into_page_cache(const std::string& path) {
   }
 }
 
+using Family = rocksdb_column_family_handle_t;
+
 class TablesView final : public Source {
  public:
-  TablesView(const RocksApi& api, rocksdb_t* handle) : api_(api), handle_(handle) {
+  TablesView(const RocksApi& api, rocksdb_t* handle, Family* family)
+      : api_(api), handle_(handle), family_(family) {
     constexpr int kBlockCacheTier = 1;
     api.readoptions_set_read_tier(memory_options_.get(), kBlockCacheTier);
   }
@@ -84,6 +92,7 @@ class TablesView final : public Source {
   TablesView& operator=(const TablesView&) = delete;
 
   base::Result<bool> get(std::string_view key, std::string& value, Reach reach) const override;
+  void get_each(std::span<const std::string_view> keys, const FoundVisitor& visit) const override;
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const override;
 
  private:
@@ -95,6 +104,7 @@ class TablesView final : public Source {
 
   const RocksApi& api_;
   rocksdb_t* handle_;
+  Family* family_;
   const rocksdb_snapshot_t* snapshot_ = api_.create_snapshot(handle_);
   RocksPtr<rocksdb_readoptions_t> disk_options_ = make_options();
   RocksPtr<rocksdb_readoptions_t> memory_options_ = make_options();
@@ -123,6 +133,39 @@ base::Result<bool> TablesView::get(std::string_view key, std::string& value, Rea
   return true;
 }
 
+/// The blocks stay out of the cache, because the keys have just been overwritten.
+void TablesView::get_each(std::span<const std::string_view> keys, const FoundVisitor& visit) const {
+  constexpr std::size_t kBatchKeys = 32;  // RocksDB shares its work among this many keys.
+  disable_thread_counters(api_);
+  const RocksPtr<rocksdb_readoptions_t> options = make_options();
+  api_.readoptions_set_fill_cache(options.get(), 0);
+  for (std::size_t first = 0; first < keys.size(); first += kBatchKeys) {
+    const std::size_t count = std::min(kBatchKeys, keys.size() - first);
+    std::array<const char*, kBatchKeys> starts{};
+    std::array<std::size_t, kBatchKeys> sizes{};
+    for (std::size_t i = 0; i < count; ++i) {
+      starts[i] = keys[first + i].data();
+      sizes[i] = keys[first + i].size();
+    }
+    std::array<rocksdb_pinnableslice_t*, kBatchKeys> values{};
+    std::array<char*, kBatchKeys> messages{};
+    api_.batched_multi_get_cf(handle_, options.get(), family_, count, starts.data(), sizes.data(),
+                              values.data(), messages.data(), false);
+    for (std::size_t i = 0; i < count; ++i) {
+      const RocksPtr<rocksdb_pinnableslice_t> value(values[i], api_.pinnableslice_destroy);
+      if (messages[i] != nullptr) {
+        visit(first + i, result_of(api_, messages[i]).error());
+      } else if (value == nullptr) {
+        visit(first + i, std::optional<std::string_view>());
+      } else {
+        std::size_t size = 0;
+        const char* const bytes = api_.pinnableslice_value(value.get(), &size);
+        visit(first + i, std::optional(std::string_view(bytes, size)));
+      }
+    }
+  }
+}
+
 base::Result<void> TablesView::scan(const KeyRange& range, const PairVisitor& visit) const {
   const RocksPtr<rocksdb_readoptions_t> options = make_options();
   api_.readoptions_set_fill_cache(options.get(), 0);
@@ -146,9 +189,13 @@ base::Result<void> TablesView::scan(const KeyRange& range, const PairVisitor& vi
 
 class RocksTables final : public Tables {
  public:
-  RocksTables(const RocksApi& api, rocksdb_t* handle, rocksdb_options_t* file_options,
-              std::string path)
-      : api_(api), handle_(handle), file_options_(file_options), new_file_path_(std::move(path)) {}
+  RocksTables(const RocksApi& api, rocksdb_t* handle, Family* family,
+              rocksdb_options_t* file_options, std::string path)
+      : api_(api),
+        handle_(handle),
+        family_(family),
+        file_options_(file_options),
+        new_file_path_(std::move(path)) {}
   ~RocksTables() override;
   RocksTables(const RocksTables&) = delete;
   RocksTables& operator=(const RocksTables&) = delete;
@@ -170,17 +217,19 @@ class RocksTables final : public Tables {
 
   const RocksApi& api_;
   rocksdb_t* handle_;
+  Family* family_;
   rocksdb_options_t* file_options_;
   const std::string new_file_path_;
 };
 
 RocksTables::~RocksTables() {
+  api_.column_family_handle_destroy(family_);
   api_.close(handle_);
   api_.options_destroy(file_options_);
 }
 
 std::shared_ptr<const Source> RocksTables::view() const {
-  return std::make_shared<const TablesView>(api_, handle_);
+  return std::make_shared<const TablesView>(api_, handle_, family_);
 }
 
 base::Result<void> RocksTables::add(const SortedChanges& changes) {
@@ -371,23 +420,29 @@ base::Result<std::unique_ptr<Tables>> Tables::open(const Options& options) {
                               &message);
   api.get_options_from_string(defaults.get(), kNewFileOptions, for_files.get(), &message);
   rocksdb_t* handle = nullptr;
+  // Only these forms of opening give the handle of the column family, which get_each() needs.
+  Family* family = nullptr;
+  const char* family_name = "default";
+  const rocksdb_options_t* family_options = chosen.get();
   if (message == nullptr && !options.writes()) {
-    handle = api.open_for_read_only(chosen.get(), options.path.c_str(), 0, &message);
+    handle = api.open_for_read_only_column_families(
+        chosen.get(), options.path.c_str(), 1, &family_name, &family_options, &family, 0, &message);
   } else if (message == nullptr) {
     auto log_directory = make_log_directory(options.path);
     if (!log_directory) {
       return std::move(log_directory).error();
     }
     api.options_set_db_log_dir(chosen.get(), log_directory->c_str());
-    handle = api.open(chosen.get(), options.path.c_str(), &message);
+    handle = api.open_column_families(chosen.get(), options.path.c_str(), 1, &family_name,
+                                      &family_options, &family, &message);
     std::error_code ignored;
     std::filesystem::remove_all(*log_directory, ignored);
   }
   if (auto opened = result_of(api, message); !opened) {
     return std::move(opened).error();
   }
-  return std::unique_ptr<Tables>(
-      std::make_unique<RocksTables>(api, handle, for_files.release(), options.path + "/table.new"));
+  return std::unique_ptr<Tables>(std::make_unique<RocksTables>(
+      api, handle, family, for_files.release(), options.path + "/table.new"));
 }
 
 }  // namespace kvferry::durable

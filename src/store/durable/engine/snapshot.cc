@@ -8,6 +8,17 @@ namespace {
 /// A cursor starts to load the entry that lies this far ahead into the CPU cache.
 constexpr std::size_t kCursorLookAhead = 8;
 
+class NoTables final : public Source {
+ public:
+  base::Result<bool> get(std::string_view /*key*/, std::string& /*value*/,
+                         Reach /*reach*/) const override {
+    return false;
+  }
+  base::Result<void> scan(const KeyRange& /*range*/, const PairVisitor& /*visit*/) const override {
+    return {};
+  }
+};
+
 }  // namespace
 
 const Entry* Layers::find(std::string_view key) const {
@@ -42,6 +53,12 @@ const Entry* BufferCursor::next() {
     entry = layers_.find(key);
   }
   return entry;
+}
+
+Snapshot Snapshot::buffers() const {
+  Layers layers = layers_;
+  layers.tables = std::make_shared<const NoTables>();
+  return Snapshot(std::move(layers));
 }
 
 base::Result<bool> Snapshot::get(std::string_view key, std::string& value, Reach reach) const {

@@ -47,11 +47,23 @@ class BufferCursor {
   std::vector<Place> places_;
 };
 
-class Snapshot final : public Source {
+class Snapshot;
+
+/// A source that can show its present layers.
+class LayeredSource : public Source {
+ public:
+  virtual std::shared_ptr<const Snapshot> snapshot() const = 0;
+};
+
+class Snapshot final : public LayeredSource, public std::enable_shared_from_this<Snapshot> {
  public:
   explicit Snapshot(Layers layers) : layers_(std::move(layers)) {}
 
   const Layers& layers() const noexcept { return layers_; }
+  /// REQUIRES: A shared pointer owns the object.
+  std::shared_ptr<const Snapshot> snapshot() const override { return shared_from_this(); }
+  /// Returns the same data without the tables.
+  Snapshot buffers() const;
   base::Result<bool> get(std::string_view key, std::string& value, Reach reach) const override;
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const override;
 

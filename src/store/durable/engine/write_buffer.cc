@@ -79,6 +79,12 @@ void WriteBuffer::insert(std::uint64_t sequence, const Change& change, std::uint
     return;
   }
   const VersionLink link{.sequence = sequence, .older = entries_.find(change.key, hash)};
+  if (change.kind == Change::Kind::MarkBlind) {
+    if (link.older != nullptr) {
+      blind_writes_.add(*link.older, sequence);
+    }
+    return;
+  }
   const Entry::Kind kind =
       change.kind == Change::Kind::Put ? Entry::Kind::Present : Entry::Kind::Absent;
   Entry& entry = entries_.add(change.key, hash, kind, change.value, sizeof(link));
@@ -91,7 +97,7 @@ void WriteBuffer::insert(std::uint64_t sequence, const Change& change, std::uint
 
 std::size_t WriteBuffer::used_bytes() const noexcept {
   return entries_.used_bytes() + key_count_ * sizeof(SortedKey) +
-         removed_ranges_.size() * sizeof(KeyRange);
+         removed_ranges_.size() * sizeof(KeyRange) + blind_writes_.used_bytes();
 }
 
 const Entry* WriteBuffer::find(std::string_view key, std::uint64_t sequence) const {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "store/durable/engine/batch.h"
+#include "store/durable/engine/blind_writes.h"
 #include "store/durable/engine/entry_table.h"
 #include "store/durable/engine/source.h"
 
@@ -40,6 +41,7 @@ class WriteBuffer {
   void freeze() noexcept { is_frozen_ = true; }
   std::size_t used_bytes() const noexcept;
   const std::vector<KeyRange>& removed_ranges() const noexcept { return removed_ranges_; }
+  const BlindWrites& blind_writes() const noexcept { return blind_writes_; }
 
   /// Returns the last version of `key` up to `sequence`, or null.
   const Entry* find(std::string_view key, std::uint64_t sequence) const;
@@ -51,6 +53,7 @@ class WriteBuffer {
 
   std::atomic<bool> is_frozen_{false};
   std::vector<KeyRange> removed_ranges_;
+  BlindWrites blind_writes_;
   std::size_t key_count_ = 0;
 
   mutable std::mutex mutex_;

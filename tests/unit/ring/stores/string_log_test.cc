@@ -258,6 +258,10 @@ TEST_P(StringLog, OnlyChangesAndDeletionsHaveEffects) {
   Node node(GetParam());
   node.lead({node.set_line("k", "text")});
   const Version first = node.step.version;
+  // The follower has purged the record that the leader still has.
+  Node follower(GetParam());
+  follower.follow(node.effects());
+  follower.run<StoreOutcome>([&](auto done) { follower.store->erase("k", std::move(done)); });
   node.lead({node.line("INCR k", "incr k 1"), node.line("SETNX k 1", "add k 0 0 1 = 1"),
              node.line("PERSIST k", "touch k 0"), node.line("EXPIRE k2 99", "touch k2 99")});
   EXPECT_EQ(node.effects(), "");
@@ -267,7 +271,7 @@ TEST_P(StringLog, OnlyChangesAndDeletionsHaveEffects) {
   Effect effect;
   for_each_in(node.effects(), effect, [&] { before.push_back(effect.keys.at(0).version); });
   EXPECT_THAT(before, ElementsAre(Version{}, first, node.step.version));
-  EXPECT_THAT(Node(GetParam()).follow(node.effects()).had_record, ElementsAre(false, false, true));
+  EXPECT_THAT(follower.follow(node.effects()).had_record, ElementsAre(false, false, true));
 }
 
 TEST_P(StringLog, AnEditOfALargeValueIsSmallAndAFollowerWithoutTheValueMissesIt) {

@@ -27,8 +27,29 @@ TEST(Layout, AnItemHasTheBytesOfVersion1) {
   for (std::size_t size = 0; size + 1 < bytes.size(); ++size) {
     EXPECT_FALSE(parse_item(bytes.substr(0, size))) << size;
   }
-  bytes[0] = '\x2b';
+  bytes[0] = '\x4b';
   EXPECT_FALSE(parse_item(bytes)) << "an unknown mark";
+}
+
+TEST(Layout, AnItemOfVersion3MayCarryTheVersionOfItsKey) {
+  const StoredItem stored{.item = {.value = "v", .cas = 2}, .version = "ab", .version_epoch = 7};
+  std::string bytes;
+  encode_item(stored, bytes);
+  EXPECT_EQ(hex_of(bytes), "2000000000000000020000000702616276");
+  EXPECT_EQ(parse_item(bytes), stored);
+  for (std::size_t size = 0; size + 1 < bytes.size(); ++size) {
+    EXPECT_FALSE(parse_item(bytes.substr(0, size))) << size;
+  }
+  encode_version_key(7, {.position = 0x0102'0304'0506, .key = "k"}, bytes);
+  EXPECT_EQ(hex_of(bytes), "72000000075601026b");
+}
+
+TEST(Layout, AStateIsLongerOnlyIfItNeedsVersion3) {
+  const std::string plain = encode_state({});
+  const State state{.has_versioned_items = true, .provisional_since = 5};
+  EXPECT_EQ(hex_of(encode_state(state)), hex_of(plain) + "010000000000000005");
+  EXPECT_EQ(parse_state(encode_state(state)), state);
+  EXPECT_FALSE(parse_state(plain + std::string(9, '\0')));
 }
 
 TEST(Layout, KeysSortByEpochAndThenByPosition) {

@@ -6,10 +6,12 @@
 #include <sstream>
 #include <string>
 
+#include "ring/stores/durable/disk_replica.h"
 #include "ring/stores/durable/disk_state.h"
 #include "ring/stores/durable/record_format.h"
 #include "ring/stores/saved_state.h"
 #include "store/durable/client.h"
+#include "store/durable/layout.h"
 #include "tests/support/tests_folder.h"
 #include "tests/unit/ring/stores/store_rig.h"
 
@@ -195,6 +197,23 @@ TEST(DurableStore, ARefusedMsetChangesNoKey) {
   }
 }
 
+TEST(DurableStore, AWalkVisitsTheValuesThatCarryTheirVersions) {
+  StoreRig node(rig::kDurableRedis);
+  start_filled(node);
+  node.overwrite({"a"}, version(3), node.remove("a"));
+  node.install("large", string_item(version(4), test::pattern(20'000)));
+  std::map<std::string, Version> visited;
+  run_job(node, [&](Transaction& transaction) {
+    KnownRecords known;
+    DiskReplica disk(transaction, known, true);
+    disk.walk(0, (1U << kSegmentBits) - 1, [&](auto key, const auto& entry, const auto& item) {
+      EXPECT_EQ(loaded_of(entry, &item).item.value.bytes, "y");
+      return visited.emplace(key, entry.version).second;
+    });
+  });
+  EXPECT_THAT(visited, ElementsAre(testing::Pair("b", version(2))));
+}
+
 /// Changes a byte of `text` in the table file that has it.
 bool damage(const std::string& directory, const std::string& text) {
   for (const auto& entry : std::filesystem::directory_iterator(directory)) {
@@ -259,6 +278,12 @@ std::string from_hex(const std::string& hex) {
     bytes += static_cast<char>(std::stoi(hex.substr(at, 2), nullptr, 16));
   }
   return bytes;
+}
+
+std::string version_record_key(std::string_view key) {
+  std::string bytes;
+  durable::encode_version_key(0, {durable::cursor_of_key(key), key}, bytes);
+  return bytes.substr(durable::kSpacePrefixBytes);
 }
 
 /// Each line of the fixture is a record in hexadecimal, as "key=value".

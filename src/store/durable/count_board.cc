@@ -1,0 +1,57 @@
+#include "store/durable/count_board.h"
+
+#include "store/durable/settlement.h"
+
+namespace kvferry::durable {
+
+void CountBoard::on_commit(const State& state, bool has_blind_writes) {
+  const std::lock_guard lock(mutex_);
+  if (state.provisional_since != latest_.provisional_since) {
+    displaced_ = {};
+    unsettled_commit_ = 0;
+  }
+  latest_ = state;
+  if (has_blind_writes && !state.is_exact()) {
+    unsettled_commit_ = state.commit_number;
+  }
+  if (unsettled_commit_ == 0) {
+    show(latest_);
+  }
+}
+
+void CountBoard::on_settled(const State& state, const Counts& displaced) {
+  const std::lock_guard lock(mutex_);
+  // A snapshot shows a commit just before on_commit() learns of it. The next result will do then.
+  if (state.provisional_since != latest_.provisional_since ||
+      state.commit_number > latest_.commit_number) {
+    return;
+  }
+  displaced_ = displaced;
+  if (state.commit_number >= unsettled_commit_) {
+    unsettled_commit_ = 0;
+  }
+  show(unsettled_commit_ == 0 ? latest_ : state);
+}
+
+void CountBoard::show(const State& state) {
+  const State exact = settled(state, displaced_);
+  shown_ = {
+      .items = exact.items, .expiring_items = exact.expiring_items, .item_bytes = exact.item_bytes};
+}
+
+bool CountBoard::lags() const {
+  const std::lock_guard lock(mutex_);
+  return unsettled_commit_ != 0;
+}
+
+Counts CountBoard::counts() const {
+  const std::lock_guard lock(mutex_);
+  return shown_;
+}
+
+State CountBoard::latest() const {
+  const std::lock_guard lock(mutex_);
+  return latest_;
+}
+
+}  // namespace kvferry::durable
