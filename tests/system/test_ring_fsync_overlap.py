@@ -40,7 +40,9 @@ def test_a_follower_stores_a_write_during_the_leaders_fsync_and_answers_after_it
                         while reader.value("GET", "key") != value and time.monotonic() < end:
                             time.sleep(0.01)
                         is_stored = reader.value("GET", "key") == value
-                        assert not (is_stored and select.select([writer.socket], [], [], 0.2)[0]), "the reply has come too early"
+                        if select.select([writer.socket], [], [], 0.2)[0]:
+                            assert value_of(writer.receive_reply()) != b"OK", "only one disk has the acknowledged write"
+                            return False
                 return value_of(writer.receive_reply()) == b"OK" and is_stored
 
         ring.wait(overlaps, "the follower has a write that is not on the leader's disk")
