@@ -295,7 +295,7 @@ TEST_P(Files, TheSurvivorOfTwoIsToldToReplaceOrRemoveTheOther) {
   MemberStage stage(GetParam(), 2);
   lose(stage, 1);
   stage.run_for(Seconds(3));
-  EXPECT_THAT(stage.report(0).blocked_by, HasSubstr("`kvferry ring add`, or take it out"));
+  EXPECT_THAT(stage.report(0).blocked_by, HasSubstr("`kvferry ring add` or take it out"));
   ASSERT_EQ(refusal_of(stage.remove(0, stage.node(1), true)), "");
   stage.run_for(Seconds(5));
   EXPECT_TRUE(stage.acknowledges(stage.node(0))) << stage.report(0).blocked_by;
