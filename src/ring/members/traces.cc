@@ -41,10 +41,13 @@ bool has_overriding_failover(const Decisions& one, const Decisions& other) {
 }
 
 /// Whether a node with `list` and `decisions` would follow the sender in some decision. Only a
-/// member with data passes a flush on.
+/// member with data passes a flush on. A first list does not count, because every member has
+/// accepted it. Rival proposers may each decide one, and the nodes must then take the higher one.
 bool is_ahead_of(const Hello& hello, const ListVersion& list, const Decisions& decisions) {
   const HelloTrace& trace = trace_of(hello);
-  return hello.list.version > list || has_overriding_failover(trace.decisions, decisions) ||
+  const ListVersion& theirs = hello.list.version;
+  const bool is_first_list = theirs.generation == 1 && theirs.forced == 0;
+  return (theirs > list && !is_first_list) || has_overriding_failover(trace.decisions, decisions) ||
          (trace.has_data && trace.decisions.epoch > decisions.epoch);
 }
 

@@ -102,6 +102,17 @@ TEST_F(Witnesses, AStartingNodeWaitsForTheAnswersThatCouldObject) {
   EXPECT_TRUE(has_later_list());
 }
 
+TEST_F(Witnesses, TheHigherOfTwoFirstListsNeedsNoWitness) {
+  Hello b = ahead('b');
+  b.list.version = list_.version;
+  b.list.version.stamp = Stamp::at(list_.version.stamp.unix_ms() + 1);
+  ASSERT_EQ(b.list.version.generation, 1U);
+  rig_.start("b", b);
+  start_peers("cde");
+  open_with_data();
+  EXPECT_EQ(rig_.node.list().version, b.list.version);
+}
+
 TEST_F(Witnesses, AStoreThatOnlyOneProcessHasUsedNeedsNoWitness) {
   Hello b = ahead('b');
   b.trace = {.has_data = true};
