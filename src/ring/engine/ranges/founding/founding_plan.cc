@@ -143,20 +143,22 @@ class PiecePlanner {
            std::ssize(result_.voters);
   }
 
-  /// Whether an absent voter may have founded a log that none of the others remembers. A newcomer
-  /// has no replica yet, but would remember such a log. Its answer suffices if only one member is
-  /// absent, because two may have had a log of their own before it joined.
-  bool may_have_unknown_log() const {
-    if (find_absent(result_.voters) == 0 || has_witnesses(result_.voters)) {
-      return false;
-    }
+  /// Whether every majority of `voters` includes one that has answered, and would remember a log
+  /// that it had joined. A newcomer has no replica yet, but would remember one. It counts only if
+  /// at most one member is absent, because two may have had a log of their own before it joined.
+  bool has_witnesses_or_newcomers(const std::vector<NodeId>& voters) const {
     const auto remembers = [this](NodeId voter) {
       const auto reply = result_.replies.find(voter);
       return is_witness(voter) ||
              (reply != result_.replies.end() && reply->second.is_newcomer.value_or(false));
     };
-    const auto count = static_cast<std::size_t>(std::ranges::count_if(result_.voters, remembers));
-    return result_.absent.size() > 1 || count < witnesses_of(result_.voters);
+    const auto count = static_cast<std::size_t>(std::ranges::count_if(voters, remembers));
+    return has_witnesses(voters) || (result_.absent.size() <= 1 && count >= witnesses_of(voters));
+  }
+
+  /// Whether an absent voter may have founded a log that none of the others remembers.
+  bool may_have_unknown_log() const {
+    return find_absent(result_.voters) != 0 && !has_witnesses_or_newcomers(result_.voters);
   }
 
   /// Returns a rank that covers all committed entries, if the survey proves one.
@@ -166,7 +168,8 @@ class PiecePlanner {
     }
     for (const auto& [ballot, config] : std::views::reverse(configs_)) {
       const std::vector<NodeId> voters = authorities_of(*config);
-      if (!has_witnesses(is_abandoned(*config) ? result_.voters : voters)) {
+      if (is_abandoned(*config) ? !has_witnesses(result_.voters)
+                                : !has_witnesses_or_newcomers(voters)) {
         return std::nullopt;
       }
       Rank best;

@@ -110,6 +110,19 @@ TEST_F(LogFounding, ANewcomerShowsThatOneAbsentVoterHasFoundedNoLog) {
   EXPECT_EQ(plan().awaited, 2U);
 }
 
+TEST_F(LogFounding, ANewcomerShowsThatALogWhichItHasNotJoinedHasNoFurtherCommits) {
+  result_.voters = {1, 2, 4};
+  result_.absent = {1, 2};
+  reply(1, 5);
+  result_.replies[4] = {.is_refilled = true, .is_newcomer = false};
+  EXPECT_EQ(plan().awaited, 2U);
+  result_.replies[4].is_newcomer = true;
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_FALSE(plan().is_merged);
+  result_.absent.insert(3);
+  EXPECT_EQ(plan().awaited, 2U);
+}
+
 TEST_F(LogFounding, MergesOnlyWhenNoAbsentVoterCouldBeAWitness) {
   reply(1, 5);
   reply(2, 0, log::Standing::Emptied);
