@@ -16,7 +16,7 @@ from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipel
 from support.faulty_ring import FaultyRing
 from support.kvferry import Kvferry
 from support.process import wait_for
-from support.redis import request, value_of
+from support.redis import request
 from support.ring import engine_in_turn
 from support.slow_disk import SlowDisk
 from support.wire import Wire, storage
@@ -115,15 +115,31 @@ def test_pipelined_overwrites_do_not_wait_for_a_read_of_the_disk(start, tmp_path
     server.stop()
     server = start(disk.prefix)
     with connect(server) as client, Wire(server.port(), seconds=PATIENCE_SECONDS) as text:
-        # The first write of a group may have its lookup, so it gets a key that is in memory.
+        # The last request of a pipeline may run alone and keep its lookup, so it gets a key that is in memory.
         assert client.value("SET", "hot", "v") == b"OK"
         with disk.holding("read"):
-            commands = [("SET", "hot", "v"), ("MULTI",), ("SET", 1, "a"), ("SET", 2, "b", "EX", 999), ("MSET", 3, "c"), ("EXEC",)]
-            client.send(b"".join(request(*words) for words in commands))
-            assert [value_of(client.receive_reply()) for _ in commands][-1] == [b"OK"] * 3
-            text.ask(storage("set", "hot", b"v") + storage("set", "4", b"d"), b"STORED\r\n" * 2)
+            assert pipeline(client, [("SET", 1, "a"), ("MSET", 2, "b", 3, "c"), ("SET", "hot", "v")]) == [b"OK"] * 3
+            text.ask(storage("set", "4", b"d") + storage("set", "hot", b"v"), b"STORED\r\n" * 2)
         assert client.value("MGET", 1, 2, 3, 4) == [b"a", b"b", b"c", b"d"]
         assert client.value("DBSIZE") == KEYS + 1
+
+
+def test_overwriting_the_keys_of_a_damaged_block_stops_no_write_and_hides_no_key_from_a_flush(start, tmp_path):
+    # These values make one table, so no compaction meets the damage first. Each ends a block of its own.
+    server, marker, keys = start(), random.Random(1).randbytes(5000), 120
+    with connect(server) as client:
+        assert client.value("MSET", 0, marker, *(word for key in range(1, keys) for word in (key, "v" * 5000))) == b"OK"
+    server.stop()
+    table, = (file for file in (tmp_path / "data/data").glob("*.sst") if marker[40:60] in file.read_bytes())
+    table.write_bytes(table.read_bytes().replace(marker[40:60], bytes(20)))
+    server = start()
+    with connect(server) as client:
+        assert pipeline(client, [("SET", 0, "new"), ("SET", 0, "new")]) == [b"OK"] * 2
+    server.stop()
+    with connect(start()) as client:
+        assert client.value("GET", 0) == b"new"
+        assert client.value("DBSIZE") == keys + 1  # The damaged item is still counted.
+        assert pipeline(client, [("FLUSHALL",), ("DBSIZE",), ("GET", 0)]) == [b"OK", 0, None]
 
 
 def test_a_killed_follower_of_layout_3_opens_whole(start, tmp_path):

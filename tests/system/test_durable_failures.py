@@ -362,6 +362,7 @@ def test_a_directory_in_use_fails_the_start_and_its_threads_take_no_signals(star
     threads = [dict(line.split(":\t", 1) for line in file.read_text().splitlines() if ":\t" in line)
                for file in Path("/proc/%d/task" % server.process.pid).glob("*/status")]
     masks = [int(thread["SigBlk"], 16)
-             for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit", "kvf-flush"))]
+             for thread in threads if thread["Name"].startswith(("rocksdb", "kvf-durable", "kvf-commit", "kvf-flush",
+                                                                "kvf-settle"))]
     assert len(masks) > 2
     assert all(mask >> (each - 1) & 1 for mask in masks for each in (signal.SIGTERM, signal.SIGALRM, signal.SIGXFSZ))

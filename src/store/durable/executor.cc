@@ -426,7 +426,7 @@ void Executor::settle_commit() {
 void Executor::undo_groups(const base::Error& error, std::vector<QueuedJob> failed_jobs) {
   refuse_writes(error);
   upkeep_.account().drop_pending();
-  overlay_.revert();
+  overlay_.revert(storage_->committed(), workspace_.state());
   workspace_.reset(storage_->committed());
   group_has_writes_ = false;
   const Verdict failed{

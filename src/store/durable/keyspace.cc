@@ -19,6 +19,8 @@ constexpr std::size_t kCommitOverheadBytes = 128;
 constexpr std::size_t kBlindValueBytesMax = std::size_t{16} << 10;
 /// The cache leaves this much room behind a new item, for the version that is likely to follow.
 constexpr std::size_t kVersionSpareBytes = 32;
+/// The client's key follows its space, its epoch and its hash.
+constexpr std::size_t kItemKeyPrefixBytes = kSpacePrefixBytes + 6;
 constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
 
 bool is_valid_key(std::string_view key) {
@@ -122,8 +124,13 @@ void Keyspace::check(const base::Result<void>& scanned) {
   }
 }
 
+/// A command asks for the same key several times, so the last result is kept.
 const std::string& Keyspace::item_key(std::string_view key) {
-  encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  const bool is_same =
+      item_key_.size() == kItemKeyPrefixBytes + key.size() && item_key_.ends_with(key);
+  if (!is_same || epoch_of(item_key_) != state_.item_epoch) {
+    encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  }
   return item_key_;
 }
 
@@ -173,7 +180,7 @@ std::uint64_t Keyspace::item_count() {
     }
     displaced_items_ = displaced->items;
   }
-  return state_.items - std::min(state_.items, *displaced_items_);
+  return state_.items - *displaced_items_;
 }
 
 void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {

@@ -1,7 +1,9 @@
 #include "store/durable/layout.h"
 
 #include <array>
+#include <bit>
 #include <charconv>
+#include <endian.h>
 #include <system_error>
 
 // NOLINTNEXTLINE(readability-identifier-naming): the name is the library's
@@ -24,10 +26,7 @@ constexpr unsigned kHasVersion = 32;
 constexpr char kVersionRecordLetter = 'V';
 
 void append_number(std::uint64_t number, std::size_t bytes, std::string& out) {
-  std::array<char, sizeof(number)> digits{};
-  for (std::size_t i = 0; i < digits.size(); ++i) {
-    digits[i] = static_cast<char>(number >> (8 * (digits.size() - 1 - i)));
-  }
+  const auto digits = std::bit_cast<std::array<char, sizeof(number)>>(htobe64(number));
   out.append(digits.data() + digits.size() - bytes, bytes);
 }
 

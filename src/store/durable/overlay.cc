@@ -329,7 +329,8 @@ void Overlay::restore(const std::string& key) {
   }
 }
 
-void Overlay::revert() {
+void Overlay::revert(const State& committed, const State& dropped) {
+  const bool has_versions = dropped.has_records || dropped.record_epoch != committed.record_epoch;
   std::vector<std::string> keys;
   // The expiry index is restored from the items, because the engine may still show keys that blind
   // writes have left there, and the flush of the failed batch may remove others.
@@ -337,10 +338,18 @@ void Overlay::revert() {
   for (const Entry* const entry : sealed_) {
     std::vector<std::string>& list = parse_key(Space::Expiries, entry->key()) ? expiry_keys : keys;
     list.emplace_back(entry->key());
+    // The entry does not show whether the batch had a version, because later jobs may have changed
+    // it.
     const std::optional<KeyParts> parts = parse_key(Space::Items, entry->key());
-    const StoredItem stored = parse_item(entry->value()).value_or(StoredItem{});
-    if (parts && !stored.version.empty()) {
-      encode_version_key(stored.version_epoch, *parts, keys.emplace_back());
+    if (!parts || !has_versions) {
+      continue;
+    }
+    // A restored record may be out of date, so the committed item must override it again.
+    if (epoch_of(entry->key()) != committed.item_epoch) {
+      encode_key(Space::Items, committed.item_epoch, *parts, keys.emplace_back());
+    }
+    for (auto epoch = committed.record_epoch; epoch <= dropped.record_epoch; ++epoch) {
+      encode_version_key(epoch, *parts, keys.emplace_back());
     }
   }
   clear();

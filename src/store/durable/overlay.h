@@ -79,8 +79,9 @@ class Overlay {
 
   /// Handles the failure of the sealed group's commit, by dropping all uncommitted changes. The
   /// failed batch may be in the engine's log, so the old values of its keys become the new changes.
-  /// So do those of the keys that a flush of that batch would change.
-  void revert();
+  /// So do those of the keys that a flush of that batch would change. `committed` and `dropped` are
+  /// the states without and with the uncommitted changes.
+  void revert(const State& committed, const State& dropped);
 
  private:
   struct Undo {

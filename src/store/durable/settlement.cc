@@ -1,17 +1,14 @@
 #include "store/durable/settlement.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "store/durable/engine/tables.h"
+
 namespace kvferry::durable {
 namespace {
-
-base::Error malformed_entry(std::string_view name) {
-  return {base::ErrorCode::System, "Corruption: " + std::string(name) + " is missing or malformed"};
-}
 
 void add_version_records(std::span<const Entry* const> entries, const State& state, Batch& more) {
   std::string key;
@@ -46,7 +43,7 @@ base::Result<State> state_in(const Source& source, Reach reach) {
   if (const std::optional<State> state = parse_state(bytes)) {
     return *state;
   }
-  return malformed_entry("the state record");
+  return base::Error(base::ErrorCode::System, "Corruption: the state is missing or malformed");
 }
 
 base::Result<Counts> displaced_in(const Layers& layers, const State& state, Reach reach) {
@@ -56,15 +53,13 @@ base::Result<Counts> displaced_in(const Layers& layers, const State& state, Reac
   }
   std::string bytes;
   auto is_found = layers.tables->get(kDisplacedKey, bytes, reach);
-  if (!is_found) {
+  // Damage must not stop all flushes. Without the key, the counts can only be too high.
+  if (!is_found && !is_damage(is_found.error().text())) {
     return std::move(is_found).error();
   }
-  const std::optional<Displaced> flushed = *is_found ? parse_displaced(bytes) : Displaced{};
-  if (!flushed) {
-    return malformed_entry("the count of replaced items");
-  }
-  if (flushed->provisional_since == state.provisional_since) {
-    displaced = flushed->counts;
+  const Displaced flushed = parse_displaced(bytes).value_or(Displaced{});
+  if (flushed.provisional_since == state.provisional_since) {
+    displaced = flushed.counts;
   }
   for (const WriteBuffer* const buffer : {layers.frozen.get(), layers.active.get()}) {
     if (buffer == nullptr) {
@@ -80,11 +75,10 @@ base::Result<Counts> displaced_in(const Layers& layers, const State& state, Reac
   return displaced;
 }
 
-/// The counts could fall below zero only by the guess for a damaged item.
 State settled(State state, const Counts& displaced) noexcept {
-  state.items -= std::min(state.items, displaced.items);
-  state.expiring_items -= std::min(state.expiring_items, displaced.expiring_items);
-  state.item_bytes -= std::min(state.item_bytes, displaced.item_bytes);
+  state.items -= displaced.items;
+  state.expiring_items -= displaced.expiring_items;
+  state.item_bytes -= displaced.item_bytes;
   state.provisional_since = 0;
   return state;
 }

@@ -213,8 +213,11 @@ bool Storage::repeat_after_damage(Commit& commit) {
 }
 
 bool Storage::has_room() const {
-  return directory_->has_room(std::min(shared_.options.memory_bytes / kMemoryShares,
-                                       directory_->usage().log_bytes + kReopenExtraBytes));
+  // The table of a journal with versioned items also gets their version records.
+  const bool may_have_versions = shared_.options.is_replica || committed_.has_versioned_items;
+  const std::size_t bytes = std::min(shared_.options.memory_bytes / kMemoryShares,
+                                     directory_->usage().log_bytes + kReopenExtraBytes);
+  return directory_->has_room(may_have_versions ? 2 * bytes : bytes);
 }
 
 base::Result<void> Storage::reopen() {

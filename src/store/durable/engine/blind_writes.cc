@@ -20,17 +20,10 @@ base::Error settling_needs_disk() {
   return {base::ErrorCode::Refused, "the counts need the disk"};
 }
 
-/// Returns the item that `written` has displaced. Nothing can tell what a damaged block holds, and
-/// failing would stop all flushes, so such an item is taken to be as large as the new one.
-std::optional<StoredItem> displaced_item(const Entry& written, const Found& found) {
-  if (found && !*found) {
-    return std::nullopt;
-  }
-  if (std::optional<StoredItem> old = parse_item(found ? found->value_or("") : "")) {
-    return old;
-  }
-  return StoredItem{
-      .item = {.value = parse_item(written.value()).value_or(StoredItem{}).item.value}};
+/// An item in a damaged block counts as absent, because failing would stop all flushes. The counts
+/// then stay too high, whereas counts that are too low could hide keys from a flush of all items.
+std::optional<StoredItem> displaced_item(const Found& found) {
+  return found ? parse_item(found->value_or("")) : std::nullopt;
 }
 
 }  // namespace
@@ -100,7 +93,7 @@ base::Result<void> BlindWrites::look_up(std::span<const Write> writes, const Sou
     const OldItemLookup& lookup = lookups[index];
     if (!found && !is_damage(found.error().text())) {
       error = found.error();
-    } else if (const std::optional<StoredItem> old = displaced_item(*lookup.entry, found)) {
+    } else if (const std::optional<StoredItem> old = displaced_item(found)) {
       const KeyParts parts = parse_key(Space::Items, keys[index]).value_or(KeyParts{});
       groups[lookup.group].displaced += {.items = 1,
                                          .expiring_items = old->due_ms != 0 ? 1U : 0U,

@@ -139,8 +139,12 @@ void TablesView::get_each(std::span<const std::string_view> keys, const FoundVis
   disable_thread_counters(api_);
   const RocksPtr<rocksdb_readoptions_t> options = make_options();
   api_.readoptions_set_fill_cache(options.get(), 0);
-  for (std::size_t first = 0; first < keys.size(); first += kBatchKeys) {
-    const std::size_t count = std::min(kBatchKeys, keys.size() - first);
+  // All values of a batch are in memory at once, so its size follows the largest value so far.
+  constexpr std::size_t kBatchBytes = std::size_t{1} << 20;
+  std::size_t largest_bytes = 0;
+  for (std::size_t first = 0, count = 0; first < keys.size(); first += count) {
+    const std::size_t fitting = (kBatchBytes / (largest_bytes + 1)) + 1;
+    count = std::min({kBatchKeys, fitting, first + 1, keys.size() - first});
     std::array<const char*, kBatchKeys> starts{};
     std::array<std::size_t, kBatchKeys> sizes{};
     for (std::size_t i = 0; i < count; ++i) {
@@ -160,6 +164,7 @@ void TablesView::get_each(std::span<const std::string_view> keys, const FoundVis
       } else {
         std::size_t size = 0;
         const char* const bytes = api_.pinnableslice_value(value.get(), &size);
+        largest_bytes = std::max(largest_bytes, size);
         visit(first + i, std::optional(std::string_view(bytes, size)));
       }
     }

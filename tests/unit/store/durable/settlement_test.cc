@@ -4,7 +4,9 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <functional>
 #include <map>
@@ -13,6 +15,7 @@
 #include <set>
 #include <string>
 #include <sys/syscall.h>
+#include <thread>
 #include <unistd.h>
 #include <utility>
 #include <vector>
@@ -31,13 +34,27 @@
 namespace kvferry::durable::settlement_test {
 namespace {
 std::atomic<bool> syncs_fail{false};
+std::atomic<bool> failures_wait{false};
+std::atomic<bool> is_failure_waiting{false};
+
+bool is_journal(int file) {
+  std::error_code ignored;
+  const std::filesystem::path path =
+      std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(file), ignored);
+  return path.filename().string().starts_with("journal-");
+}
 }  // namespace
 }  // namespace kvferry::durable::settlement_test
 
 /// It replaces the C library's function, so that a commit can fail although the journal has it.
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the library's is reserved
 extern "C" int fdatasync(int file) {
-  if (kvferry::durable::settlement_test::syncs_fail) {
+  namespace test = kvferry::durable::settlement_test;
+  if (test::syncs_fail && test::is_journal(file)) {
+    while (test::failures_wait) {
+      test::is_failure_waiting = true;
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
     errno = EIO;
     return -1;
   }
@@ -217,6 +234,7 @@ struct SettlementTest : testing::TestWithParam<bool> {
   }
   void TearDown() override {
     syncs_fail = false;
+    failures_wait = false;
     database->close();
   }
 
@@ -371,6 +389,29 @@ TEST_P(SettlementTest, AFailedCommitLeavesNoTraceInCountsVersionsOrTheExpiryInde
     wait_for_exact_figures();
     expect_complete_after_a_stop(GetParam() ? kLayoutVersion : kLayoutWithoutJournal);
   }
+}
+
+TEST_P(SettlementTest, AFailedCommitIsUndoneAlthoughLaterJobsHaveRemovedItsItem) {
+  is_failure_waiting = false;
+  failures_wait = true;
+  syncs_fail = true;
+  submit([](Transaction& transaction) {
+    transaction.put_item("k", {.value = "1"});
+    if (GetParam()) {
+      transaction.set_version("k", "failed");
+    }
+    transaction.require_fsync();
+  });
+  wait_until([] { return is_failure_waiting.load(); });
+  submit([](Transaction& transaction) {
+    transaction.put_item("k", {.value = "2"});
+    transaction.remove_item("k");
+    failures_wait = false;
+  });
+  EXPECT_FALSE(wait().contains(JobStatus::Done));
+  syncs_fail = false;
+  wait_until([this] { return database->is_writable(); });
+  expect_complete_after_a_stop(kLayoutWithoutJournal);
 }
 
 TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
