@@ -42,8 +42,6 @@ std::optional<std::int64_t> elements_added_by(std::string_view command) noexcept
   switch (found->id) {
     case Id::Lpush:
     case Id::Rpush:
-    case Id::Lpushx:
-    case Id::Rpushx:
       return arguments;
     case Id::Zadd:
       return arguments / 2;

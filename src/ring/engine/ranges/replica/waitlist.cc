@@ -1,6 +1,7 @@
 #include "ring/engine/ranges/replica/waitlist.h"
 
 #include <algorithm>
+#include <iterator>
 #include <span>
 #include <utility>
 
@@ -82,7 +83,7 @@ Waitlist::Lines::iterator Waitlist::first_line_of(std::string_view key) {
   return lines_.lower_bound(sought_);
 }
 
-/// Only a command that certainly pushes calls waiters ahead, because each miss costs an entry.
+/// Only a command that normally pushes calls waiters ahead, because each miss costs an entry.
 void Waitlist::expect_push(const LogRequest& request, base::SteadyTime now) {
   Transaction transaction;
   if (request.kind == LogRequest::Kind::Transaction && decode(request.command, transaction)) {
@@ -101,6 +102,16 @@ void Waitlist::expect_push(const LogRequest& request, base::SteadyTime now) {
   }
 }
 
+/// Whether all earlier waiters for any of the waiter's keys have been called ahead. The list does
+/// not know yet what else the batch pushes, and an attempt pops from any of its keys.
+bool Waitlist::is_next_in_all_lines(const Waiter& waiter) const {
+  return std::ranges::all_of(waiter.lines, [&](const LineName& name) {
+    const std::map<Rank, Waiter*>& waiters = lines_.at(name).waiters;
+    const auto own = waiters.find(waiter.rank);
+    return own == waiters.begin() || std::prev(own)->second->is_called_ahead;
+  });
+}
+
 /// The calls end at the first waiter of another node. Its attempt would come too late for this
 /// batch, and no later waiter may pass it.
 void Waitlist::call_ahead(Line& line, std::int64_t elements, base::SteadyTime now) {
@@ -108,14 +119,16 @@ void Waitlist::call_ahead(Line& line, std::int64_t elements, base::SteadyTime no
   std::int64_t open = std::min<std::int64_t>(elements, kCallsPerLineMax);
   for (auto next = line.waiters.begin(); next != line.waiters.end() && open > 0; ++next) {
     Waiter& waiter = *next->second;
-    if (waiter.rank.second.first != ports_.self && !waiter.is_late) {
+    if (waiter.is_called_ahead) {
+      continue;
+    }
+    const bool is_own = waiter.rank.second.first == ports_.self;
+    if (!is_own || waiter.state != State::Parked || !is_next_in_all_lines(waiter)) {
       return;
     }
-    if (waiter.state == State::Parked) {
-      call(waiter, now);
-      waiter.is_called_ahead = true;
-      --open;
-    }
+    call(waiter, now);
+    waiter.is_called_ahead = true;
+    --open;
   }
 }
 
@@ -158,9 +171,11 @@ void Waitlist::on_executed(const log::Submission& submission, std::string_view r
       due_.erase(name);
     }
   }
-  // A repeated read runs again, but its coordinator may keep the first reply and go on waiting.
-  if (submission.id.number < waiter.submission.id.number ||
-      (submission.id == waiter.submission.id && waiter.state != State::Held)) {
+  // A repeated read runs again, but its coordinator may keep the first reply and go on waiting. A
+  // repeated pop runs only after a miss without an entry, and its coordinator takes the element.
+  const bool is_repeat = submission.id == waiter.submission.id && waiter.state != State::Held;
+  const bool has_popped = !is_miss && !submission.is_read;
+  if (submission.id.number < waiter.submission.id.number || (is_repeat && !has_popped)) {
     return;
   }
   if (is_miss) {

@@ -110,6 +110,7 @@ class Waitlist {
   void unlist(Id id);
   Lines::iterator first_line_of(std::string_view key);
   void expect_push(const LogRequest& request, base::SteadyTime now);
+  bool is_next_in_all_lines(const Waiter& waiter) const;
   void call_ahead(Line& line, std::int64_t elements, base::SteadyTime now);
   /// Returns false if the waiter's attempt has to run.
   bool park_without_entry(Waiter& waiter);

@@ -21,14 +21,15 @@ std::optional<std::int64_t> added_by(std::string_view command) {
 class WaitlistTest : public testing::Test {
  protected:
   log::Submission attempt(std::uint64_t ticket, bool is_repeated = true) {
-    const std::string command = encode(Attempt{.ticket = ticket,
-                                               .queue = queue_,
-                                               .awaited_keys = 1,
-                                               .command = command_,
-                                               .since = ticket,
-                                               .is_repeated = is_repeated});
+    const std::string command =
+        encode(Attempt{.ticket = ticket,
+                       .queue = queue_,
+                       .awaited_keys = static_cast<std::uint32_t>(keys_.size()),
+                       .command = command_,
+                       .since = ticket,
+                       .is_repeated = is_repeated});
     return {.id = {ticket, ++number_},
-            .requests = encode(LogRequest{LogRequest::Kind::Attempt, {"key"}, command}),
+            .requests = encode(LogRequest{LogRequest::Kind::Attempt, keys_, command}),
             .is_compound = true};
   }
   log::Submission park(std::uint64_t ticket, bool is_repeated = true) {
@@ -62,6 +63,7 @@ class WaitlistTest : public testing::Test {
   base::SteadyTime now_{};
   std::uint64_t number_ = 0;
   std::string command_ = "pop";
+  std::vector<std::string_view> keys_{"key"};
   std::string queue_ = "list";
   bool may_skip_entries_ = false;
   Waitlist list_{{.self = kSelf,
@@ -213,6 +215,26 @@ TEST_F(WaitlistTest, CallsNoWaiterAheadThatIsBehindOneOfAnotherNode) {
   park(kSelf);
   submit_write(kPushTwo);
   EXPECT_EQ(events_after(), "admit0");
+}
+
+TEST_F(WaitlistTest, CallsNoWaiterAheadThatIsBehindAnotherForOneOfItsKeys) {
+  keys_ = {"other"};
+  park(1);
+  keys_ = {"other", "key"};
+  park(kSelf);
+  submit_write(kPushOne);
+  EXPECT_EQ(events_after(), "admit0");
+}
+
+TEST_F(WaitlistTest, ForgetsAWaiterWhoseRepeatedAttemptHasPopped) {
+  learn_absence();
+  const log::Submission submission = attempt(2);
+  list_.on_submission(submission, now_);
+  EXPECT_EQ(events_after(), "miss2");
+  park(3);
+  list_.on_executed(submission, encode(std::string("element")));
+  list_.on_written("key", kPushOne);
+  EXPECT_EQ(events_after(), "call3");
 }
 
 }  // namespace
