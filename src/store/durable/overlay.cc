@@ -336,8 +336,11 @@ void Overlay::revert(const State& committed, const State& dropped) {
   // writes have left there, and the flush of the failed batch may remove others.
   std::vector<std::string> expiry_keys;
   for (const Entry* const entry : sealed_) {
-    std::vector<std::string>& list = parse_key(Space::Expiries, entry->key()) ? expiry_keys : keys;
-    list.emplace_back(entry->key());
+    if (parse_key(Space::Expiries, entry->key())) {
+      expiry_keys.emplace_back(entry->key());
+      continue;
+    }
+    keys.emplace_back(entry->key());
     // The entry does not show whether the batch had a version, because later jobs may have changed
     // it.
     const std::optional<KeyParts> parts = parse_key(Space::Items, entry->key());
