@@ -9,7 +9,7 @@
 
 #include "core/base/number_text.h"
 #include "ring/model/batch.h"
-#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_digest.h"
 #include "ring/stores/redis_identity/redis_identity.h"
 #include "ring/stores/redis_log/redis_apply.h"

@@ -5,7 +5,7 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
-#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/redis_log/redis_words.h"
 #include "ring/stores/resp_text.h"

@@ -4,7 +4,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
-#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/peer_limit.h"

@@ -1,5 +1,5 @@
 // Copies large Redis values in pieces, from one real server to another.
-#include "ring/stores/redis_copy.h"
+#include "ring/stores/redis_copy/redis_copy.h"
 
 #include "ring/model/batch.h"
 #include "ring/stores/values.h"
