@@ -5,6 +5,72 @@
 #include <utility>
 
 namespace kvferry::convergence {
+namespace {
+
+/// Loads a wave key by key. The sizes of the values are unknown until they are read, so each step
+/// takes as many keys as the earlier ones suggest will fit.
+class SteppedLoad : public std::enable_shared_from_this<SteppedLoad> {
+ public:
+  SteppedLoad(Store& store, std::vector<std::string> keys, const LoadTerms& terms,
+              WaveDone<Loaded> done)
+      : store_(store),
+        keys_(std::move(keys)),
+        format_(terms.format),
+        cursor_(terms.cursor),
+        done_(std::move(done)) {}
+
+  void load(std::size_t count) {
+    open_ = std::min(count, keys_.size() - next_);
+    for (const std::size_t end = next_ + open_; next_ < end; ++next_) {
+      store_.load(keys_[next_], {.format = format_, .cursor = cursor_},
+                  [self = shared_from_this(), index = next_](Loaded&& loaded) {
+                    self->take(index, std::move(loaded));
+                  });
+    }
+  }
+
+ private:
+  void take(std::size_t index, Loaded&& loaded) {
+    bytes_ += loaded.item.value.bytes.size();
+    has_failed_ = has_failed_ || loaded.outcome == StoreOutcome::Failed;
+    done_.on_key(index, std::move(loaded));
+    --open_;
+    if (open_ != 0) {
+      return;
+    }
+    if (has_failed_ || next_ == keys_.size() || bytes_ >= kWaveBytesMax) {
+      done_.on_end();
+      return;
+    }
+    const std::size_t fitting = (kWaveBytesMax - bytes_) / ((bytes_ / next_) + 1);
+    load(std::min(fitting + 1, next_ * kBlindLoadsMax));
+  }
+
+  Store& store_;
+  const std::vector<std::string> keys_;
+  const std::string format_;
+  const std::optional<std::string> cursor_;
+  WaveDone<Loaded> done_;
+  std::size_t next_ = 0;
+  std::size_t open_ = 0;
+  std::size_t bytes_ = 0;
+  bool has_failed_ = false;
+};
+
+}  // namespace
+
+void Store::load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                      WaveDone<Loaded> done) {
+  std::make_shared<SteppedLoad>(*this, std::move(keys), terms, std::move(done))
+      ->load(kBlindLoadsMax);
+}
+
+void Store::install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) {
+  const auto wave = OpenWave<StoreOutcome>::start(items.size(), std::move(done));
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    install(items[i].key, items[i].item, wave->part_for(i));
+  }
+}
 
 void Store::erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done) {
   struct Erasure {

@@ -38,6 +38,7 @@
 #include "ring/model/key_query.h"
 #include "ring/model/store_figures.h"
 #include "ring/model/version.h"
+#include "ring/model/wave.h"
 
 namespace kvferry::convergence {
 
@@ -84,6 +85,11 @@ struct Item {
 
   bool is_present() const noexcept { return expiry != kAbsent; }
   static auto fields(auto& self) { return std::tie(self.version, self.expiry, self.value); }
+};
+
+struct KeyedItem {
+  std::string key{};
+  Item item{};
 };
 
 struct Inspection {
@@ -362,6 +368,13 @@ class Store {
   virtual void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) = 0;
   /// Replaces the data and the record of a key. An item with the zero version leaves no record.
   virtual void install(const std::string& key, const Item& item, Done<StoreOutcome> done) = 0;
+  /// Works like load() for at least one of `keys`, of which there are 1 to kWaveKeysMax. It leaves
+  /// out the others once it has kWaveBytesMax, or a key has failed.
+  virtual void load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                         WaveDone<Loaded> done);
+  /// Works like install() for each of `items`. There are some, and the caller keeps to the limits
+  /// of a wave.
+  virtual void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done);
   /// Adds to a value for `key`. The store rejects a piece if it is full, or if an earlier one is
   /// missing. It drops a value that is left unused for some minutes.
   virtual void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) = 0;
@@ -371,9 +384,10 @@ class Store {
   /// Works like erase() for each of `keys`, of which there are some, and none has a value. After
   /// another outcome than Done, some of the records may be gone.
   virtual void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done);
-  /// Lists the records of one segment. The listing need not be atomic across keys, but it reflects
-  /// every write whose callback ran before the call, and none whose callback runs after its own.
-  virtual void list(std::uint32_t segment, Done<Listing> done) = 0;
+  /// Lists the records of some segments, which are in ascending order. The listing need not be
+  /// atomic across keys, but it reflects every write whose callback ran before the call, and none
+  /// whose callback runs after its own.
+  virtual void list(std::span<const std::uint16_t> segments, Done<Listing> done) = 0;
   /// Walks the keys that are present, with or without a record, starting from the empty cursor.
   /// Pages may repeat keys and may be empty. The engine runs one walk at a time, and may abandon
   /// it.

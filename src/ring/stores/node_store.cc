@@ -149,6 +149,21 @@ class PoolStore final : public NodeStore {
       group_->install(key, item, std::move(done));
     }
   }
+  void load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                 WaveDone<Loaded> done) override {
+    if (is_open()) {
+      group_->load_wave(std::move(keys), terms, std::move(done));
+    } else {
+      NodeStore::load_wave(std::move(keys), terms, std::move(done));
+    }
+  }
+  void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) override {
+    if (is_open()) {
+      group_->install_wave(std::move(items), std::move(done));
+    } else {
+      NodeStore::install_wave(std::move(items), std::move(done));
+    }
+  }
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override {
     if (is_open() && takes_pieces_) {
       group_->stage(key, piece, std::move(done));
@@ -167,9 +182,9 @@ class PoolStore final : public NodeStore {
     }
   }
 
-  void list(std::uint32_t segment, Done<Listing> done) override {
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done) override {
     if (admit(done)) {
-      group_->list(segment, std::move(done));
+      group_->list(segments, std::move(done));
     }
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {

@@ -119,16 +119,29 @@ void RedisReads::query(std::span<const std::string> keys, base::Millis extra_tim
   add(Kind::Query, keys).on_values = std::move(done);
 }
 
+void RedisReads::query_runs(std::span<const std::string> keys, OnValues done) {
+  for (const std::string& key : keys) {
+    batch_->key_hashes.push_back(hash_bytes(key));
+  }
+  batch_->record_commands += append_record_runs(record_commands_, "HMGET", keys);
+  add_read(Kind::Query, keys.size()).on_values = std::move(done);
+}
+
 RedisReads::Read& RedisReads::add(Kind kind, std::span<const std::string> keys) {
   for (const std::string& key : keys) {
     const std::uint64_t hash = hash_bytes(key);
     batch_->key_hashes.push_back(hash);
     append_record_read(record_commands_, key, hash);
   }
+  batch_->record_commands += keys.size();
+  return add_read(kind, keys.size());
+}
+
+RedisReads::Read& RedisReads::add_read(Kind kind, std::size_t key_count) {
   link_.context.loop.defer(flush_);
   Read& read = batch_->reads.emplace_back();
   read.kind = kind;
-  read.key_count = keys.size();
+  read.key_count = key_count;
   read.command_count = std::exchange(unassigned_count_, 0);
   return read;
 }
@@ -138,7 +151,7 @@ void RedisReads::flush() {
     return;
   }
   RedisSession& session = link_.session;
-  std::size_t count = batch_->key_hashes.size();
+  std::size_t count = batch_->record_commands;
   session.send(record_commands_);
   if (value_command_count_ != 0) {
     batch_->selects.push_back(value_command_count_);
@@ -154,6 +167,7 @@ void RedisReads::flush() {
                    on_replies(*batch, replies);
                    batch->reads.clear();
                    batch->key_hashes.clear();
+                   batch->record_commands = 0;
                    batch->selects.clear();
                    spare_ = std::move(batch);
                  });
@@ -161,8 +175,20 @@ void RedisReads::flush() {
 
 void RedisReads::take_records(const Batch& batch, Replies& replies) {
   versions_.clear();
-  for (const std::uint64_t hash : batch.key_hashes) {
-    versions_.push_back(link_.decode_reply(hash, replies.next()));
+  const auto take = [&](std::string_view reply) {
+    const std::size_t at = std::min(versions_.size(), batch.key_hashes.size() - 1);
+    versions_.push_back(link_.decode_reply(batch.key_hashes[at], reply));
+  };
+  for (std::size_t i = 0; i < batch.record_commands; ++i) {
+    const std::string_view reply = replies.next();
+    if (reply.starts_with('*') && resp::split_array(reply, values_)) {
+      std::ranges::for_each(values_, take);
+    } else {
+      take(reply);
+    }
+  }
+  if (versions_.size() != batch.key_hashes.size() && link_.session.is_open()) {
+    link_.session.close("the server has sent a wrong number of version records; see its log");
   }
   values_.clear();
   auto select = batch.selects.begin();

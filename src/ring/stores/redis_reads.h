@@ -42,6 +42,10 @@ class RedisReads {
   /// Reads the records of `keys`, and runs those commands.
   void query(std::span<const std::string> keys, base::Millis extra_time, OnValues done);
 
+  /// The same with one HMGET for each run of `keys` that shares a segment. The caller has made sure
+  /// that the user may run HMGET.
+  void query_runs(std::span<const std::string> keys, OnValues done);
+
   /// Sends the collected reads, if there are any.
   void flush();
 
@@ -57,12 +61,15 @@ class RedisReads {
   struct Batch {
     std::vector<Read> reads;
     std::vector<std::uint64_t> key_hashes;
+    std::size_t record_commands = 0;
     std::vector<std::size_t> selects;  // The positions of SELECT among the value commands.
   };
 
   /// Asks for all keys at once, which suffices if all of them exist or none does.
   void inspect_in_bulk(std::span<const std::string> keys, Store::Done<Inspection> done);
   Read& add(Kind kind, std::span<const std::string> keys);
+  /// The same, if the caller has added the commands for the records.
+  Read& add_read(Kind kind, std::size_t key_count);
   void on_replies(Batch& batch, Replies replies);
   /// Sets versions_, and leaves the replies to the value commands in `replies`.
   void take_records(const Batch& batch, Replies& replies);

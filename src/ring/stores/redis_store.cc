@@ -10,6 +10,7 @@
 #include "core/base/number_text.h"
 #include "ring/model/batch.h"
 #include "ring/stores/redis_copy/redis_copy.h"
+#include "ring/stores/redis_copy/redis_waves.h"
 #include "ring/stores/redis_digest.h"
 #include "ring/stores/redis_identity/redis_identity.h"
 #include "ring/stores/redis_log/redis_apply.h"
@@ -135,6 +136,24 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     }
   }
 
+  /// A few keys need no round trip for their sizes. load() reports a database that is missing.
+  void load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                 WaveDone<Loaded> done) override {
+    const auto can_hold = [this](const std::string& key) {
+      return link_.can_hold(database_of(key));
+    };
+    if (keys.size() > kBlindLoadsMax && terms.cursor.value_or("").empty() &&
+        std::ranges::all_of(keys, can_hold)) {
+      load_redis_wave(link_, reads_, wave_history_, std::move(keys),
+                      ValueForm::of(link_, terms, identity_.format()), std::move(done));
+    } else {
+      ServerStore::load_wave(std::move(keys), terms, std::move(done));
+    }
+  }
+  void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) override {
+    install_redis_wave(link_, *this, std::move(items), std::move(done));
+  }
+
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override {
     if (!link_.write_ban.empty()) {
       reject(StoreOutcome::Rejected, std::move(done));
@@ -163,14 +182,18 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     });
   }
 
-  void list(std::uint32_t segment, Done<Listing> done) override {
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done) override {
     reads_.flush();  // The servers of a pool must agree on the order of listings and inspections.
-    std::string command = "*2\r\n$7\r\nHGETALL\r\n";
-    append_segment_name(command, segment);
-    link_.session.send(command);
-    link_.session.expect(1, {}, [this, finish = std::move(done)](Replies replies) mutable {
-      finish(replies.is_lost ? Listing{} : listing_of(replies.next()));
-    });
+    std::string commands;
+    for (const std::uint16_t segment : segments) {
+      commands += "*2\r\n$7\r\nHGETALL\r\n";
+      append_segment_name(commands, segment);
+    }
+    link_.session.send(commands);
+    link_.session.expect(segments.size(), {},
+                         [this, finish = std::move(done)](Replies replies) mutable {
+                           finish(replies.is_lost ? Listing{} : listing_of(replies.all));
+                         });
   }
   /// A cursor is a database, a slash, and the server's cursor.
   void scan(const std::string& cursor, Done<ScanPage> done) override {
@@ -216,6 +239,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   void on_opened(StoreOpening opening) {
     link_.recent.clear();
     link_.settlements.abandon();
+    wave_history_ = {};
     installer_.on_opened();
     opening.takes_pieces = link_.copies_pieces;
     listener_->on_store_opened(std::move(opening));
@@ -355,18 +379,19 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     writes_.flush();
   }
 
-  Listing listing_of(std::string_view reply) {
-    if (!resp::split_words(reply, words_) || words_.size() % 2 != 0) {
-      link_.close_for(reply);
-      return {};
-    }
+  Listing listing_of(std::span<const std::string_view> replies) {
     Listing listing{.outcome = StoreOutcome::Done};
-    listing.records.reserve(words_.size() / 2);
-    for (std::size_t i = 0; i < words_.size(); i += 2) {
-      const std::uint64_t key_hash = link_.corrections.empty() ? 0 : hash_bytes(words_[i]);
-      const Version version = link_.decode_record(key_hash, words_[i + 1]);
-      if (!version.is_zero()) {
-        listing.records.push_back({std::string(words_[i]), version});
+    for (const std::string_view reply : replies) {
+      if (!resp::split_words(reply, words_) || words_.size() % 2 != 0) {
+        link_.close_for(reply);
+        return {};
+      }
+      for (std::size_t i = 0; i < words_.size(); i += 2) {
+        const std::uint64_t key_hash = link_.corrections.empty() ? 0 : hash_bytes(words_[i]);
+        const Version version = link_.decode_record(key_hash, words_[i + 1]);
+        if (!version.is_zero()) {
+          listing.records.push_back({std::string(words_[i]), version});
+        }
       }
     }
     if (!link_.session.is_open()) {
@@ -382,6 +407,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
   RedisLink link_;
   RedisReads reads_;
   RedisWrites writes_;
+  WaveHistory wave_history_;
   RedisIdentity identity_;
   mutable RedisRecorder recorder_;  // replay_form() may fill its cache.
   ScriptInstaller installer_;

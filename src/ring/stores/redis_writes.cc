@@ -15,6 +15,8 @@ namespace {
 constexpr std::size_t kTransactionBytesMax = std::size_t{128} * 1024;
 /// The server keeps all queued commands in memory, and is slower once they outgrow its CPU caches.
 constexpr std::size_t kTransactionChangesMax = 32;
+/// Installs share their commands, so more of them fit.
+constexpr std::size_t kTransactionInstallsMax = 128;
 
 constexpr std::string_view kOvertakenError =
     "-TRYAGAIN kvferry: the store was flushed before the command ran\r\n";
@@ -94,11 +96,43 @@ std::string RedisWrites::Batch::merged_sets() const {
   return command;
 }
 
+std::size_t RedisWrites::Batch::append_records(std::string& out) const {
+  // check_records() needs a reply for each key of a write, but not of an install.
+  const auto sets_record = [](const Change& change) {
+    return change.kind == Kind::Install && !change.version.is_zero();
+  };
+  if (!std::ranges::all_of(changes, sets_record)) {
+    for (const Change& change : changes) {
+      for (const ChangedKey& key : keys_of(change)) {
+        append_record_change(out, name_of(key), change.version);
+      }
+    }
+    return keys.size();
+  }
+  std::size_t count = 0;
+  for (std::size_t at = 0; at < keys.size(); ++count) {
+    const std::uint32_t segment = segment_of(name_of(keys[at]));
+    std::size_t end = at + 1;
+    while (end < keys.size() && segment_of(name_of(keys[end])) == segment) {
+      ++end;
+    }
+    append_array_header(out, 2 + (2 * (end - at)));
+    append_bulk(out, "HSET");
+    append_segment_name(out, segment);
+    for (; at < end; ++at) {
+      append_bulk(out, name_of(keys[at]));
+      append_bulk(out, {pack_version(changes[at].version).data(), kVersionBytes});
+    }
+  }
+  return count;
+}
+
 RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
                                                std::span<const std::string> keys) {
   const std::uint32_t database = database_of(keys.front());
   if (batch_->database != database || batch_->commands.size() >= kTransactionBytesMax ||
-      batch_->changes.size() >= kTransactionChangesMax) {
+      batch_->changes.size() >=
+          (kind == Kind::Install ? kTransactionInstallsMax : kTransactionChangesMax)) {
     flush();
   }
   batch_->database = database;
@@ -192,7 +226,7 @@ void RedisWrites::take_records(Batch& batch, Replies& replies) {
 }
 
 void RedisWrites::send(std::unique_ptr<Batch> batch) {
-  std::size_t count = ask_for_records(*batch) + 4 + batch->keys.size();
+  std::size_t count = ask_for_records(*batch) + 4;
   RedisSession& session = link_.session;
   scratch_ = "*1\r\n$5\r\nMULTI\r\n";
   link_.append_select(scratch_, batch->database);
@@ -203,10 +237,9 @@ void RedisWrites::send(std::unique_ptr<Batch> batch) {
   count += batch->is_merged ? 1 : 0;
   for (const Change& change : batch->changes) {
     count += batch->is_merged ? 0 : change.reply_count();
-    for (const ChangedKey& key : batch->keys_of(change)) {
-      append_record_change(scratch_, batch->name_of(key), change.version);
-    }
   }
+  batch->record_commands = batch->append_records(scratch_);
+  count += batch->record_commands;
   scratch_ += "*1\r\n$4\r\nEXEC\r\n";
   if (batch->is_merged) {
     session.send(batch->merged_sets());
@@ -246,7 +279,7 @@ void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
     data_count += change.reply_count();
   }
   if (!resp::split_array(reply, results_) ||
-      results_.size() != 2 + (batch.is_merged ? 1 : data_count) + batch.keys.size()) {
+      results_.size() != 2 + (batch.is_merged ? 1 : data_count) + batch.record_commands) {
     for (const Change& change : batch.changes) {
       spoil(batch, change);
     }
@@ -254,9 +287,13 @@ void RedisWrites::on_executed(Batch& batch, std::string_view reply) {
     on_replies(batch, {.is_lost = true});
     return;
   }
-  const std::span<const std::string_view> records = std::span(results_).last(batch.keys.size());
-  for (const Change& change : batch.changes) {
-    check_records(batch, change, records.subspan(change.keys.begin, change.keys.size));
+  const std::span<const std::string_view> records = std::span(results_).last(batch.record_commands);
+  if (records.size() == batch.keys.size()) {
+    for (const Change& change : batch.changes) {
+      check_records(batch, change, records.subspan(change.keys.begin, change.keys.size));
+    }
+  } else {
+    link_.accept({.all = records});
   }
   std::span<const std::string_view> rest = std::span(results_).subspan(1);
   for (Change& change : batch.changes) {

@@ -2,6 +2,7 @@
 //
 //   MULTI, SELECT data, every command, SELECT versions, HSET of every record, EXEC
 //
+// Installs share one MSET where they can, and one HSET for each segment.
 // An HGET precedes the transaction for each overwrite whose previous version is unknown.
 //
 // If the server refuses the transaction, each write is sent again alone. A removal that a full
@@ -90,8 +91,9 @@ class RedisWrites {
     std::vector<ChangedKey> keys;
     std::string names;
     std::string commands;
-    std::uint32_t database = 0;  // Of all its keys.
-    bool is_merged = false;      // It was sent with merged_sets() in place of its commands.
+    std::uint32_t database = 0;       // Of all its keys.
+    bool is_merged = false;           // It was sent with merged_sets() in place of its commands.
+    std::size_t record_commands = 0;  // As sent.
 
     std::span<const ChangedKey> keys_of(const Change& change) const noexcept {
       return std::span(keys).subspan(change.keys.begin, change.keys.size);
@@ -102,6 +104,8 @@ class RedisWrites {
     void add_key(std::string_view name, const KeyState& before, bool is_probed);
     /// Returns one MSET for changes that all have `is_plain_set`.
     std::string merged_sets() const;
+    /// Appends the commands that change the records, and returns their number.
+    std::size_t append_records(std::string& out) const;
     /// Returns the records of the only change.
     std::vector<Record> new_records() const;
     /// Moves `change` into a batch of its own.

@@ -172,6 +172,11 @@ std::unique_ptr<ShiftedWork> shifted_work(const LogWork& work, std::int64_t seco
   return shifted;
 }
 
+void shift_item(Item& item, std::int64_t seconds) {
+  item.expiry = shifted_expiry(item.expiry, seconds);
+  shift_field_expiry(item.value, seconds);
+}
+
 }  // namespace
 
 std::string with_shifted_expiry(std::string_view command, std::int64_t seconds) {
@@ -228,8 +233,7 @@ void load_in_ring_time(ServerStore& server, const std::string& key, const LoadTe
     return;
   }
   server.load(key, terms, [seconds, finish = std::move(done)](Loaded&& loaded) mutable {
-    loaded.item.expiry = shifted_expiry(loaded.item.expiry, -seconds);
-    shift_field_expiry(loaded.item.value, -seconds);
+    shift_item(loaded.item, -seconds);
     finish(std::move(loaded));
   });
 }
@@ -242,9 +246,30 @@ void install_in_ring_time(ServerStore& server, const std::string& key, const Ite
     return;
   }
   Item shifted = item;
-  shifted.expiry = shifted_expiry(item.expiry, seconds);
-  shift_field_expiry(shifted.value, seconds);
+  shift_item(shifted, seconds);
   server.install(key, shifted, std::move(done));
+}
+
+void load_wave_in_ring_time(ServerStore& server, std::vector<std::string> keys,
+                            const LoadTerms& terms, WaveDone<Loaded> done) {
+  if (const std::int64_t seconds = server.clock_shift().seconds(); seconds != 0) {
+    done.on_key = [seconds, on_key = std::move(done.on_key)](std::size_t index,
+                                                             Loaded&& loaded) mutable {
+      shift_item(loaded.item, -seconds);
+      on_key(index, std::move(loaded));
+    };
+  }
+  server.load_wave(std::move(keys), terms, std::move(done));
+}
+
+void install_wave_in_ring_time(ServerStore& server, std::vector<KeyedItem> items,
+                               WaveDone<StoreOutcome> done) {
+  if (const std::int64_t seconds = server.clock_shift().seconds(); seconds != 0) {
+    for (KeyedItem& one : items) {
+      shift_item(one.item, seconds);
+    }
+  }
+  server.install_wave(std::move(items), std::move(done));
 }
 
 void stage_in_ring_time(ServerStore& server, const std::string& key, const Piece& piece,

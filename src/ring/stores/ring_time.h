@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "ring/stores/server_store.h"
 
@@ -30,6 +31,11 @@ void install_in_ring_time(ServerStore& server, const std::string& key, const Ite
                           Store::Done<StoreOutcome> done);
 void stage_in_ring_time(ServerStore& server, const std::string& key, const Piece& piece,
                         Store::Done<StoreOutcome> done);
+/// The same for load_wave() and install_wave().
+void load_wave_in_ring_time(ServerStore& server, std::vector<std::string> keys,
+                            const LoadTerms& terms, WaveDone<Loaded> done);
+void install_wave_in_ring_time(ServerStore& server, std::vector<KeyedItem> items,
+                               WaveDone<StoreOutcome> done);
 /// The same for execute() and apply(), whose views must live until `done` has run.
 void execute_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogExecuted> done);
 void apply_in_ring_time(ServerStore& server, const LogWork& work, Store::Done<LogApplied> done);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <utility>
 
 #include "core/base/number_text.h"
@@ -89,20 +90,65 @@ void ServerGroup::install(const std::string& key, const Item& item, Done<StoreOu
   install_in_ring_time(*servers_[index], key, item, in_turn(index, std::move(done)));
 }
 
+template <typename Element, typename Name, typename Result, typename Start>
+void ServerGroup::divide_wave(std::vector<Element> elements, Name name, WaveDone<Result> done,
+                              Start start) {
+  if (servers_.size() == 1) {
+    start(*servers_.front(), std::move(elements), std::move(done));
+    return;
+  }
+  struct Share {
+    std::vector<Element> elements;
+    std::vector<std::size_t> positions;
+  };
+  std::map<std::size_t, Share> shares;
+  for (std::size_t i = 0; i < elements.size(); ++i) {
+    Share& share = shares[layout_.server_of(std::invoke(name, elements[i]))];
+    share.elements.push_back(std::move(elements[i]));
+    share.positions.push_back(i);
+  }
+  const auto wave = OpenWave<Result>::start(shares.size(), std::move(done));
+  for (auto& [index, share] : shares) {
+    auto on_key = [this, server = index, wave, positions = std::move(share.positions)](
+                      std::size_t at, Result&& result) {
+      in_turn<Result>(server, [wave, position = positions[at]](Result&& due) {
+        wave->report(position, std::move(due));
+      })(std::move(result));
+    };
+    auto on_end = [this, server = index, wave] {
+      in_turn<bool>(server, [wave](bool /*has_ended*/) { wave->end_part(); })(true);
+    };
+    start(*servers_[index], std::move(share.elements),
+          WaveDone<Result>{std::move(on_key), std::move(on_end)});
+  }
+}
+
+void ServerGroup::load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                            WaveDone<Loaded> done) {
+  divide_wave(std::move(keys), std::identity(), std::move(done),
+              [&terms](ServerStore& server, std::vector<std::string> own, WaveDone<Loaded> part) {
+                load_wave_in_ring_time(server, std::move(own), terms, std::move(part));
+              });
+}
+
+void ServerGroup::install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) {
+  divide_wave(std::move(items), &KeyedItem::key, std::move(done), install_wave_in_ring_time);
+}
+
 void ServerGroup::stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) {
   const std::size_t index = layout_.server_of(key);
   stage_in_ring_time(*servers_[index], key, piece, in_turn(index, std::move(done)));
 }
 
-void ServerGroup::list(std::uint32_t segment, Done<Listing> done) {
+void ServerGroup::list(std::span<const std::uint16_t> segments, Done<Listing> done) {
   if (servers_.size() == 1) {
-    servers_.front()->list(segment, std::move(done));
+    servers_.front()->list(segments, std::move(done));
     return;
   }
   const Gathering<Listing> whole =
       gather(servers_.size(), Listing{.outcome = StoreOutcome::Done}, std::move(done));
   for (std::size_t index = 0; index < servers_.size(); ++index) {
-    servers_[index]->list(segment, [this, index, whole](const Listing& part) {
+    servers_[index]->list(segments, [this, index, whole](const Listing& part) {
       whole.result->outcome = std::max(whole.result->outcome, part.outcome);
       std::ranges::copy_if(
           part.records, std::back_inserter(whole.result->records),

@@ -83,8 +83,11 @@ class ServerGroup {
   void apply(const LogWork& work, Done<LogApplied> done);
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done);
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done);
+  /// Each server gets a wave of its own.
+  void load_wave(std::vector<std::string> keys, const LoadTerms& terms, WaveDone<Loaded> done);
+  void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done);
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done);
-  void list(std::uint32_t segment, Done<Listing> done);
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done);
   void scan(const std::string& cursor, Done<ScanPage> done);
   void browse(const KeyQuery& query, Done<Browsed> done);
   void check_wipe(Done<FlushRefusals> done);
@@ -103,6 +106,9 @@ class ServerGroup {
   static Gathering<Result> gather(std::size_t server_count, Result initial, Done<Result> done);
   template <typename Divided>
   void run_divided(const std::shared_ptr<Divided>& divided, Done<typename Divided::Result> done);
+  /// Calls `start` with each server that has some of `elements`, with those, and with callbacks.
+  template <typename Element, typename Name, typename Result, typename Start>
+  void divide_wave(std::vector<Element> elements, Name name, WaveDone<Result> done, Start start);
   std::string_view write_ban() const noexcept;
 
   const KeyLayout layout_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <utility>
 
 #include "ring/stores/strings/script_terms.h"
@@ -400,11 +401,18 @@ void TableStore::install(const std::string& key, const Item& item, Done<StoreOut
   });
 }
 
-void TableStore::list(std::uint32_t segment, Done<Listing> done) {
-  send_commands(0, [this, segment, finish = std::move(done)](Replies replies) mutable {
-    finish(replies.is_lost
-               ? Listing{}
-               : Listing{.outcome = StoreOutcome::Done, .records = table_.list(segment)});
+void TableStore::list(std::span<const std::uint16_t> segments, Done<Listing> done) {
+  send_commands(0, [this, numbers = std::vector(segments.begin(), segments.end()),
+                    finish = std::move(done)](Replies replies) mutable {
+    if (replies.is_lost) {
+      finish({});
+      return;
+    }
+    Listing listing{.outcome = StoreOutcome::Done};
+    for (const std::uint16_t segment : numbers) {
+      std::ranges::move(table_.list(segment), std::back_inserter(listing.records));
+    }
+    finish(std::move(listing));
   });
 }
 

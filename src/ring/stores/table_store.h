@@ -41,7 +41,7 @@ class TableStore : public ServerStore {
   void apply(const LogWork& work, Done<LogApplied> done) final;
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) final;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) final;
-  void list(std::uint32_t segment, Done<Listing> done) final;
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done) final;
   void save(std::string_view state, Done<StoreOutcome> done) final;
   void begin_refill(bool /*is_damaged*/) final { must_drop_records_ = true; }
 

@@ -12,6 +12,7 @@ add_executable(convergence_sim_test
   fake_store_log.cc
   fake_store_pieces.cc
   fake_store_sync.cc
+  fake_store_waves.cc
   faults.cc
   forks.cc
   history.cc

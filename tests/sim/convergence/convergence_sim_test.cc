@@ -27,6 +27,7 @@ constexpr std::array kRequiredEvents = {
     "flushes done",
     "fsyncs failed",
     "keys adopted",
+    "keys left out of a wave",
     "keys repaired by a hint",
     "keys repaired by anti-entropy",
     "keys repaired by recovery",
@@ -78,6 +79,7 @@ constexpr std::array kRequiredEvents = {
     "waits that outlasted the faults",
     "waits timed out",
     "waits without an entry",
+    "waves installed in reverse",
     "watched transactions aborted",
     "watched transactions done",
 };

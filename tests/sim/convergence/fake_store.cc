@@ -493,7 +493,7 @@ void FakeStore::erase(const std::string& key, Done<StoreOutcome> done) {
   install(key, {}, std::move(done));
 }
 
-void FakeStore::list(std::uint32_t segment, Done<Listing> done) {
+void FakeStore::list_segment(std::uint32_t segment, Done<Listing> done) {
   KVF_CHECK(segment >> segment_bits_ == 0);
   submit(static_cast<Stripes>(1U << segment % kStripeCount), {}, std::move(done), [this, segment] {
     Listing listing{.outcome = StoreOutcome::Done};

@@ -117,9 +117,13 @@ class FakeStore final : public Store {
   void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
+  /// These sometimes take the keys in another order, and load_wave() may leave out any of them.
+  void load_wave(std::vector<std::string> keys, const LoadTerms& terms,
+                 WaveDone<Loaded> done) override;
+  void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) override;
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override;
   void erase(const std::string& key, Done<StoreOutcome> done) override;
-  void list(std::uint32_t segment, Done<Listing> done) override;
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
   /// The simulated protocol has no such queries, so this rejects them.
   void browse(const KeyQuery& query, Done<Browsed> done) override;
@@ -189,6 +193,7 @@ class FakeStore final : public Store {
   Execution run_staged(const Command& command);
   /// Also draws the command's salt, and reports to the observer.
   Execution run_for_client(Command& command, bool is_logged = false);
+  void list_segment(std::uint32_t segment, Done<Listing> done);
   Loaded load_now(const std::string& key, const std::optional<std::string>& cursor);
   StoreOutcome stage_now(const Piece& piece);
   Written write_now(const OwnedWrite& write);

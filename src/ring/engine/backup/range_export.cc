@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <numeric>
+#include <optional>
+#include <span>
 
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/ranges/replica/range_logs.h"
@@ -16,8 +18,8 @@ constexpr std::size_t kExportPageBytes = std::size_t{1} << 20;
 constexpr base::Millis kExportPageTime{200};
 /// One listing aims at this many records, and covers at most as many segments.
 constexpr std::uint64_t kExportListedKeys = 1024;
-/// The size of values is unknown until they are read, so each wave of loads is sized by the last.
-constexpr std::size_t kExportWaveKeysMax = 256;
+/// The sizes of changing values are unknown until they are read, so each step is sized by the last.
+constexpr std::size_t kExportChangingKeysMax = 256;
 /// Beyond this number the export forgets which keys it has saved, and may save them twice.
 constexpr std::size_t kExportSavedKeysMax = 100'000;
 constexpr base::Millis kExportBacklogPoll{5};
@@ -111,7 +113,7 @@ void RangeExport::walk() {
   } else if (!unfinished_.empty()) {
     save_next_piece();
   } else if (!listed_.empty()) {
-    save_wave(listed_, false, [self = shared_from_this()](bool /*is_done*/) { self->walk(); });
+    save_listed();
   } else if (cursor_ < node_.records.segment_count()) {
     list_segments();
   } else {
@@ -249,7 +251,7 @@ void RangeExport::preserve(const Keys& keys, base::SteadyTime waits_since, StepD
   if (keys->empty() || !is_walking()) {
     done(true);
   } else if (backlog_bytes_ < kExportBacklogBytesMax) {
-    save_wave(*keys, true, [self, keys, done = std::move(done)](bool /*is_done*/) mutable {
+    save_changing(*keys, [self, keys, done = std::move(done)](bool /*is_done*/) mutable {
       self->preserve(keys, self->node_.environment.now(), std::move(done));
     });
   } else if (node_.environment.now() - waits_since < kExportStallMax) {
@@ -288,44 +290,68 @@ void RangeExport::after_work(const log::Work& work) {
   }
 }
 
-void RangeExport::save_wave(std::vector<std::string>& keys, bool is_changing, StepDone done) {
-  const std::size_t count = std::min(keys.size(), wave_keys_);
+LoadTerms RangeExport::terms(std::string_view cursor) const {
+  return {.format = kBackupValueFormat,
+          .cursor = takes_pieces_ ? std::optional(cursor) : std::nullopt};
+}
+
+void RangeExport::save_listed() {
+  const std::size_t first = listed_.size() - std::min(listed_.size(), kWaveKeysMax);
+  const auto join = Join::start([self = shared_from_this()](bool /*is_done*/) { self->walk(); });
+  const auto is_loaded = std::make_shared<std::vector<bool>>(listed_.size() - first);
+  const auto on_key = [this, first, join, is_loaded](std::size_t index, Loaded&& loaded) {
+    (*is_loaded)[index] = true;
+    take(listed_[first + index], false, loaded, *join);
+  };
+  const auto on_end = [this, first, join, is_loaded] {
+    std::size_t kept = first;
+    for (std::size_t i = first; i < listed_.size(); ++i) {
+      if (!(*is_loaded)[i - first]) {
+        listed_[kept++].swap(listed_[i]);
+      }
+    }
+    listed_.resize(kept);
+    join->close();
+  };
+  const auto keys = std::span(listed_).subspan(first);
+  node_.store.load_wave({keys.begin(), keys.end()}, terms(""), {on_key, on_end});
+}
+
+void RangeExport::save_changing(std::vector<std::string>& keys, StepDone done) {
+  const std::size_t count = std::min(keys.size(), changing_keys_);
   const auto bytes = std::make_shared<std::size_t>(1);
   const auto join = Join::start(
       [this, self = shared_from_this(), count, bytes, done = std::move(done)](bool) mutable {
-        wave_keys_ = std::clamp<std::size_t>(kExportPageBytes * count / *bytes, 1,
-                                             std::min(wave_keys_ + count, kExportWaveKeysMax));
+        changing_keys_ =
+            std::clamp<std::size_t>(kExportPageBytes * count / *bytes, 1,
+                                    std::min(changing_keys_ + count, kExportChangingKeysMax));
         done(true);
       });
   for (std::size_t i = 0; i < count; ++i, keys.pop_back()) {
-    load(keys.back(), is_changing, "", [bytes, step = join->branch()](std::size_t size) {
-      *bytes += size;
-      step(true);
-    });
+    node_.store.load(
+        keys.back(), terms(""),
+        [this, key = keys.back(), bytes, join, step = join->branch()](Loaded&& loaded) {
+          *bytes += loaded.cursor.empty() ? loaded.item.value.bytes.size() : kPieceBytes;
+          take(key, true, loaded, *join);
+          step(true);
+        });
   }
   join->close();
 }
 
 /// A snapshot blocks the store and doubles the value, so only a value that needs one gets it.
-void RangeExport::load(const std::string& key, bool is_changing, std::string_view cursor,
-                       base::Callback<void(std::size_t)> done) {
-  const bool is_snapshot = cursor == kSnapshotCursor;
-  Grace::Work work =
-      is_snapshot ? node_.grace.begin_work(node_.environment.now() + kSlowWorkTimeMax) : nullptr;
-  node_.store.load(key,
-                   {.format = kBackupValueFormat,
-                    .cursor = takes_pieces_ ? std::optional(cursor) : std::nullopt},
-                   [this, key, is_changing, is_snapshot, work = std::move(work),
-                    done = std::move(done)](Loaded&& loaded) mutable {
-                     const bool needs_snapshot = loaded.cursor == kSnapshotCursor ||
-                                                 (is_changing && !loaded.cursor.empty());
-                     if (needs_snapshot && !is_snapshot && is_walking() &&
-                         is_original(loaded.item.version) && is_unsaved(key)) {
-                       load(key, is_changing, kSnapshotCursor, std::move(done));
-                       return;
-                     }
-                     save(key, loaded, is_snapshot);
-                     done(loaded.item.value.bytes.size());
+void RangeExport::take(const std::string& key, bool is_changing, const Loaded& loaded, Join& join) {
+  const bool needs_snapshot =
+      loaded.cursor == kSnapshotCursor || (is_changing && !loaded.cursor.empty());
+  if (!needs_snapshot || !is_walking() || !is_original(loaded.item.version) || !is_unsaved(key)) {
+    save(key, loaded, false);
+    return;
+  }
+  Grace::Work work = node_.grace.begin_work(node_.environment.now() + kSlowWorkTimeMax);
+  node_.store.load(key, terms(kSnapshotCursor),
+                   [this, key, work = std::move(work), step = join.branch()](Loaded&& first_piece) {
+                     save(key, first_piece, true);
+                     step(true);
                    });
 }
 

@@ -68,11 +68,15 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   bool is_unsaved(const std::string& key) const;
   void declare_keys(const log::Work& work);
   void preserve(const Keys& keys, base::SteadyTime waits_since, StepDone done);
-  /// Removes some keys from the end of `keys`, and saves those that are still original.
-  void save_wave(std::vector<std::string>& keys, bool is_changing, StepDone done);
-  /// Saves the key, or its first piece. With `is_changing`, the log is about to write it.
-  void load(const std::string& key, bool is_changing, std::string_view cursor,
-            base::Callback<void(std::size_t bytes)> done);
+  /// Removes some keys from the end of `listed_`, and saves those that are still original.
+  void save_listed();
+  /// The same for `keys`, which the log is about to write. They are loaded one by one, because the
+  /// log waits meanwhile, and a store may need two round trips for a wave.
+  void save_changing(std::vector<std::string>& keys, StepDone done);
+  /// Saves the key, or its first piece, unless the value needs a snapshot. That is taken first.
+  /// With `is_changing`, the log is about to write the key.
+  void take(const std::string& key, bool is_changing, const Loaded& loaded, Join& join);
+  LoadTerms terms(std::string_view cursor) const;
   void save(const std::string& key, const Loaded& loaded, bool is_snapshot);
   void save_next_piece();
   void add_to_chunk(const std::string& key, const Loaded& loaded, bool is_first);
@@ -94,8 +98,8 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   std::uint32_t cursor_ = 0;      // The segments below it are saved.
   std::uint32_t listed_end_ = 0;  // The same, apart from `listed_`.
   std::vector<std::string> listed_;
-  std::set<SavedKey> saved_;  // Keys from the cursor on that are saved and still original.
-  std::size_t wave_keys_ = 1;
+  std::set<SavedKey> saved_;       // Keys from the cursor on that are saved and still original.
+  std::size_t changing_keys_ = 1;  // How many save_changing() takes next.
   struct LargeValue {
     std::string cursor{};
     Version version{};

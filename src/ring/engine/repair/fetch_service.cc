@@ -2,20 +2,16 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
-#include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
-
-/// The size of values is unknown until they are read, so the keys are loaded in growing waves.
-constexpr std::size_t kFirstWaveKeys = 8;
-constexpr std::size_t kWaveGrowth = 8;
 
 class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
  public:
@@ -37,7 +33,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     }
   }
 
-  void load_wave(std::size_t count) {
+  void load_wave() {
     // The store may just have dropped the keys of the last wave, and kept their versions.
     node_.clock_watch.check();
     const bool is_source = is_for_log() ? is_source_for(log_) : !defers();
@@ -45,29 +41,38 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
       respond_(nullptr);
       return;
     }
-    if (next_ == request_.wanted.size() || bytes_ >= kFetchReplyBytes) {
+    choose_wave();
+    if (wave_.empty() || bytes_ >= kFetchReplyBytes) {
       reply_.incarnation = node_.state.get().incarnation;
       reply_.horizon = node_.state.get().horizon;
       reply_.synced = node_.state.get().synced;
       respond_(&reply_);
       return;
     }
-    const auto join = Join::start([this, self = shared_from_this(), count](bool /*is_done*/) {
-      const std::size_t fitting = kFetchReplyBytes / ((bytes_ / next_) + 1);
-      load_wave(std::clamp<std::size_t>(fitting, 1, count * kWaveGrowth));
-    });
-    for (const std::size_t end = std::min(next_ + count, request_.wanted.size()); next_ < end;
-         ++next_) {
-      node_.store.load(request_.wanted[next_].key, {request_.format, request_.cursor},
-                       [this, index = next_, step = join->branch()](Loaded&& loaded) {
-                         take(index, std::move(loaded));
-                         step(true);
-                       });
+    std::vector<std::string> keys;
+    keys.reserve(wave_.size());
+    for (const std::size_t index : wave_) {
+      keys.push_back(request_.wanted[index].key);
     }
-    join->close();
+    const auto on_key = [this](std::size_t at, Loaded&& loaded) {
+      take(wave_[at], std::move(loaded));
+    };
+    node_.store.load_wave(
+        std::move(keys), {request_.format, request_.cursor},
+        {.on_key = on_key, .on_end = [self = shared_from_this()] { self->load_wave(); }});
   }
 
  private:
+  /// Keeps the keys that the store has left out of the last wave, and adds further ones.
+  void choose_wave() {
+    std::erase_if(wave_, [this](std::size_t index) {
+      return reply_.items[index].outcome != Fetched::Outcome::Deferred;
+    });
+    for (; next_ < request_.wanted.size() && wave_.size() < kWaveKeysMax; ++next_) {
+      wave_.push_back(next_);
+    }
+  }
+
   bool is_for_log() const { return !log_.ballot.is_zero(); }
 
   /// Whether this node still has the data that the log's copy expects. That copy also removes the
@@ -89,7 +94,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
         request_.wanted, [this](const Record& wanted) { return node_.peers.defers(wanted.key); });
   }
 
-  void take(std::size_t index, Loaded loaded) {
+  void take(std::size_t index, Loaded&& loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];
     const bool is_unreadable = loaded.outcome == StoreOutcome::Rejected &&
@@ -129,6 +134,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   FetchReply reply_;
   Respond<FetchReply> respond_;
   std::uint64_t generation_;
+  std::vector<std::size_t> wave_;  // These and `next_` are indexes into the wanted keys.
   std::size_t next_ = 0;
   std::size_t bytes_ = 0;
   Grace::Work work_;
@@ -139,7 +145,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
 void serve_fetch(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
                  Fetch request, Respond<FetchReply> respond) {
   std::make_shared<FetchOperation>(node, replica, logs, std::move(request), std::move(respond))
-      ->load_wave(kFirstWaveKeys);
+      ->load_wave();
 }
 
 }  // namespace kvferry::convergence

@@ -65,22 +65,53 @@ void LocalReplica::write(const Write& write, Store::Done<Written> done) {
   });
 }
 
-void LocalReplica::install(const std::string& key, const Version& before, const Item& item,
-                           Store::Done<StoreOutcome> done) {
+void LocalReplica::before_install(const std::string& key, const Item& item) {
   node_.clock.observe(item.version.stamp);
   if (item.version.is_zero() && item.is_present()) {
     unversioned_.insert(key);
   }
+}
+
+void LocalReplica::after_install(const std::string& key, const Version& before,
+                                 const Version& after, StoreOutcome outcome) {
+  if (outcome == StoreOutcome::Done) {
+    note_change(key, before, after);
+  } else if (outcome == StoreOutcome::Rejected) {
+    node_.state.note_full();
+  }
+}
+
+void LocalReplica::install(const std::string& key, const Version& before, const Item& item,
+                           Store::Done<StoreOutcome> done) {
+  before_install(key, item);
   node_.store.install(key, item,
                       [this, key, before, after = item.version,
                        done = std::move(done)](StoreOutcome outcome) mutable {
-                        if (outcome == StoreOutcome::Done) {
-                          note_change(key, before, after);
-                        } else if (outcome == StoreOutcome::Rejected) {
-                          node_.state.note_full();
-                        }
+                        after_install(key, before, after, outcome);
                         done(StoreOutcome{outcome});
                       });
+}
+
+void LocalReplica::install_wave(std::vector<KeyedItem> items, std::span<const Version> before,
+                                WaveDone<StoreOutcome> done) {
+  struct Change {
+    std::string key;
+    Version before;
+    Version after;
+  };
+  std::vector<Change> changes;
+  changes.reserve(items.size());
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    before_install(items[i].key, items[i].item);
+    changes.push_back({items[i].key, before[i], items[i].item.version});
+  }
+  done.on_key = [this, changes = std::move(changes), on_key = std::move(done.on_key)](
+                    std::size_t index, StoreOutcome outcome) mutable {
+    const Change& change = changes[index];
+    after_install(change.key, change.before, change.after, outcome);
+    on_key(index, StoreOutcome{outcome});
+  };
+  node_.store.install_wave(std::move(items), std::move(done));
 }
 
 void LocalReplica::erase(const std::string& key, const Version& before,

@@ -50,6 +50,9 @@ class LocalReplica {
   /// the call.
   void install(const std::string& key, const Version& before, const Item& item,
                Store::Done<StoreOutcome> done);
+  /// Works like install() for each of `items`, whose present versions are in `before`.
+  void install_wave(std::vector<KeyedItem> items, std::span<const Version> before,
+                    WaveDone<StoreOutcome> done);
   /// Removes the key and its record if `should_erase` agrees, given the key's state.
   /// This function takes the key's lock itself.
   void erase_if(const std::string& key, base::Callback<bool(const KeyState&)> should_erase,
@@ -67,6 +70,9 @@ class LocalReplica {
   void on_wiped() { suspects_.clear(); }
 
  private:
+  void before_install(const std::string& key, const Item& item);
+  void after_install(const std::string& key, const Version& before, const Version& after,
+                     StoreOutcome outcome);
   void note_change(const std::string& key, const Version& before, const Version& after);
 
   NodeContext& node_;

@@ -40,6 +40,7 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     if (options_.log != nullptr) {
       request.leader = {.ballot = options_.log->ballot, .term = options_.log->term};
     }
+    request.wanted.reserve(std::min(remaining_.size(), kKeysPerFetch));
     purged_before_ = node_.counters.purged;
     asked_.clear();
     for (; !remaining_.empty() && asked_.size() < kKeysPerFetch; remaining_.pop_front()) {
@@ -64,6 +65,16 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
   }
 
  private:
+  /// Some items of a reply, whose keys are locked, inspected and installed together.
+  struct Wave {
+    std::vector<std::size_t> items{};  // Indexes into reply_.items.
+    std::vector<std::string> keys{};
+    std::vector<KeyState> local{};
+    std::size_t bytes = 0;
+  };
+  using WavePtr = std::shared_ptr<Wave>;
+  enum class Verdict : std::uint8_t { Fail, Keep, Erase, Install };
+
   bool is_background() const {
     return options_.cause != RepairCause::Write && options_.cause != RepairCause::Read &&
            !options_.has_locks;
@@ -89,7 +100,7 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     const auto join = Join::start([this, self = shared_from_this(), bytes](bool is_answered) {
       result_.is_answered = is_answered;
       for (std::size_t at = 0; at < asked_.size(); ++at) {
-        discard_staged(node_, key_at(at).front(), reply_.items[at].item);
+        discard_staged(node_, key_at(at), reply_.items[at].item);
       }
       if (is_background()) {
         node_.pace(bytes, [self] { self->fetch(); });
@@ -97,102 +108,166 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
         fetch();
       }
     });
+    form_waves(*join);
+    join->close();
+  }
+
+  const std::string& key_at(std::size_t at) const { return wanted_[asked_[at]].key; }
+
+  void add_to(Wave& wave, std::size_t at) const {
+    wave.items.push_back(at);
+    wave.keys.push_back(key_at(at));
+    wave.bytes += reply_.items[at].item.value.bytes.size();
+  }
+
+  WavePtr wave_of(std::size_t at) const {
+    auto wave = std::make_shared<Wave>();
+    add_to(*wave, at);
+    return wave;
+  }
+
+  /// The join owns this object until every branch has ended.
+  void form_waves(Join& join) {
+    auto wave = std::make_shared<Wave>();
     for (std::size_t at = 0; at < asked_.size(); ++at) {
       const Fetched::Outcome outcome = reply_.items[at].outcome;
       if (outcome == Fetched::Outcome::Deferred) {
         remaining_.push_back(asked_[at]);
       } else if (outcome == Fetched::Outcome::Unavailable || outcome > Fetched::Outcome::Found) {
         result_.is_settled = false;
+      } else if (!options_.has_locks && !puller_.replica_.locks().is_free(key_at(at))) {
+        // The key's holder may be waiting for another node. A wave that waited with it would keep
+        // clients from all its other keys.
+        lock(wave_of(at), join.branch());
       } else {
-        lock(at, join);
+        add_to(*wave, at);
       }
+      if (wave->bytes >= kWaveBytesMax) {
+        lock(std::exchange(wave, std::make_shared<Wave>()), join.branch());
+      }
+    }
+    if (!wave->items.empty()) {
+      lock(wave, join.branch());
+    }
+  }
+
+  void lock(const WavePtr& wave, StepDone done) {
+    if (options_.has_locks) {
+      inspect(wave, std::move(done));
+      return;
+    }
+    KeyLocks& locks = puller_.replica_.locks();
+    locks.acquire(wave->keys, [this, &locks, wave, done = std::move(done)]() mutable {
+      inspect(wave, [&locks, wave, done = std::move(done)](bool is_answered) mutable {
+        locks.release(wave->keys);
+        done(is_answered);
+      });
+    });
+  }
+
+  void inspect(const WavePtr& wave, StepDone done) {
+    wave->local.resize(wave->items.size());
+    std::vector<std::size_t> unknown;
+    std::vector<std::string> keys;
+    for (std::size_t i = 0; i < wave->items.size(); ++i) {
+      // A versioned value replaces whatever a key without a record has.
+      const Item& theirs = reply_.items[wave->items[i]].item;
+      if (!theirs.is_present() || theirs.version.is_zero() || !node_.records.lacks(wave->keys[i])) {
+        unknown.push_back(i);
+        keys.push_back(wave->keys[i]);
+      }
+    }
+    if (keys.empty()) {
+      merge(*wave, std::move(done));
+      return;
+    }
+    auto on_found = [this, wave, unknown = std::move(unknown),
+                     done = std::move(done)](Inspection&& found) mutable {
+      if (found.outcome == StoreOutcome::Done) {
+        for (std::size_t i = 0; i < unknown.size(); ++i) {
+          wave->local[unknown[i]] = found.keys[i];
+        }
+        merge(*wave, std::move(done));
+      } else if (found.outcome == StoreOutcome::Rejected && wave->items.size() > 1) {
+        inspect_singly(*wave, std::move(done));
+      } else {
+        done(false);
+      }
+    };
+    // A round copies only higher versions, so it need not know whether the key is present.
+    node_.store.inspect(
+        keys, options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry,
+        std::move(on_found));
+  }
+
+  /// One key that the store cannot read must not hold up the others.
+  void inspect_singly(const Wave& wave, StepDone done) {
+    const auto join = Join::start(std::move(done));
+    for (const std::size_t at : wave.items) {
+      inspect(wave_of(at), join->branch());
     }
     join->close();
   }
 
-  std::span<const std::string> key_at(std::size_t at) const {
-    return {&wanted_[asked_[at]].key, 1};
-  }
-
-  /// The join owns this object until every branch has ended.
-  void lock(std::size_t at, const std::shared_ptr<Join>& join) {
-    auto inspect = [this, at, step = join->branch()] {
-      const auto on_found = [this, at, step](Inspection&& found) {
-        decide(at, found, [this, at, step](StoreOutcome outcome) {
-          unlock(at);
-          step(outcome != StoreOutcome::Failed);
-        });
-      };
-      // A versioned value replaces whatever a key without a record has.
-      const Item& theirs = reply_.items[at].item;
-      if (theirs.is_present() && !theirs.version.is_zero() &&
-          node_.records.lacks(key_at(at).front())) {
-        on_found({.outcome = StoreOutcome::Done, .keys = {{}}});
-        return;
+  /// Changes the local keys of the wave where the source has something better.
+  void merge(const Wave& wave, StepDone done) {
+    const auto join = Join::start(std::move(done));
+    std::vector<std::size_t> better;
+    better.reserve(wave.items.size());
+    bool is_answered = true;
+    for (std::size_t i = 0; i < wave.items.size(); ++i) {
+      const std::size_t at = wave.items[i];
+      const Verdict verdict = decide(at, wave.local[i]);
+      is_answered = is_answered && verdict != Verdict::Fail;
+      if (verdict == Verdict::Erase) {
+        erase(at, wave.local[i].version, join->branch());
+      } else if (verdict == Verdict::Install) {
+        better.push_back(at);
       }
-      // A round copies only higher versions, so it need not know whether the key is present.
-      node_.store.inspect(
-          key_at(at),
-          options_.cause == RepairCause::AntiEntropy ? Detail::VersionOnly : Detail::WithExpiry,
-          on_found);
-    };
-    if (options_.has_locks) {
-      inspect();
-    } else {
-      puller_.replica_.locks().acquire(key_at(at), std::move(inspect));
     }
+    if (!better.empty()) {
+      install(std::move(better), join->branch());
+    }
+    join->close(is_answered);
   }
 
-  void unlock(std::size_t at) {
-    if (!options_.has_locks) {
-      puller_.replica_.locks().release(key_at(at));
-    }
-  }
-
-  void decide(std::size_t at, const Inspection& found, Store::Done<StoreOutcome> done) {
+  /// Also notes the local version in the result.
+  Verdict decide(std::size_t at, const KeyState& local) {
     const Record& wanted = wanted_[asked_[at]];
     const Fetched& fetched = reply_.items[at];
     // Without a version, only the incarnation shows that the source still has what it had.
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
-    const bool has_store_failed =
-        found.outcome != StoreOutcome::Done || !node_.state.is_current(generation_);
+    const bool has_store_failed = !node_.state.is_current(generation_);
     const bool is_still_wanted = puller_.replica_.owns(wanted.key) && !is_obsolete(wanted.key);
     if (has_store_failed || is_from_new_store || !is_still_wanted) {
-      done(StoreOutcome::Failed);
-      return;
+      return Verdict::Fail;
     }
-    const KeyState& local = found.keys.front();
     result_.versions[asked_[at]] = local.version;
     if (is_purged_at_source(wanted.key, local, fetched)) {
-      result_.versions[asked_[at]] = {};
       if (local.is_present()) {
         warn_of_erasing("the replica is recovering, and the peer has purged these deleted keys");
       }
-      puller_.replica_.erase(
-          wanted.key, local.version, [this, done = std::move(done)](StoreOutcome outcome) mutable {
-            result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
-            done(StoreOutcome{outcome});
-          });
-    } else if (!is_better(wanted.key, local, fetched) || !is_trusted(wanted, fetched)) {
-      done(StoreOutcome::Done);
-    } else if (may_predate_purge(wanted.key, local, fetched)) {
-      result_.is_settled = false;
-      done(StoreOutcome::Done);
-    } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
-      give_up(at, true);
-      done(StoreOutcome::Rejected);
-    } else {
-      if (local.is_present() && fetched.item.version < local.version &&
-          !fetched.item.is_present()) {
-        warn_of_erasing("these keys were written only here, and the range's leader lacks them");
-      }
-      install(at, local.version, std::move(done));
+      return Verdict::Erase;
     }
+    if (!is_better(wanted.key, local, fetched) || !is_trusted(wanted, fetched)) {
+      return Verdict::Keep;
+    }
+    if (may_predate_purge(wanted.key, local, fetched)) {
+      result_.is_settled = false;
+      return Verdict::Keep;
+    }
+    if (fetched.outcome == Fetched::Outcome::TooLarge) {
+      give_up(at, true);
+      return Verdict::Keep;
+    }
+    if (local.is_present() && fetched.item.version < local.version && !fetched.item.is_present()) {
+      warn_of_erasing("these keys were written only here, and the range's leader lacks them");
+    }
+    return Verdict::Install;
   }
 
-  /// It logs once for each reply. The keys are inspected one by one, so the count is an upper
-  /// limit.
+  /// It logs once for each reply, before all keys are decided, so the count is an upper limit.
   void warn_of_erasing(std::string_view reason) {
     if (std::exchange(has_warned_, true)) {
       return;
@@ -284,27 +359,53 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
            options_.rights->trusts.contains(node_.layout().place_of(key));
   }
 
-  void install(std::size_t at, const Version& before, Store::Done<StoreOutcome> done) {
-    const Item& item = reply_.items[at].item;
-    const bool is_conflict =
-        !before.is_zero() && before.stamp > reply_.synced && before.stamp != item.version.stamp;
-    puller_.replica_.install(
-        key_at(at).front(), before, item,
-        [this, at, is_conflict, done = std::move(done)](StoreOutcome outcome) mutable {
-          if (outcome == StoreOutcome::Done) {
-            result_.versions[asked_[at]] = reply_.items[at].item.version;
-            ++node_.counters.repaired_keys.at(static_cast<std::size_t>(options_.cause));
-            node_.counters.conflicts += is_conflict ? 1 : 0;
-          } else if (outcome == StoreOutcome::Rejected) {
-            give_up(at, false);
-          }
-          done(StoreOutcome{outcome});
+  void erase(std::size_t at, const Version& before, StepDone done) {
+    result_.versions[asked_[at]] = {};
+    puller_.replica_.erase(
+        key_at(at), before, [this, done = std::move(done)](StoreOutcome outcome) mutable {
+          result_.is_settled = result_.is_settled && outcome == StoreOutcome::Done;
+          done(outcome != StoreOutcome::Failed);
         });
+  }
+
+  void install(std::vector<std::size_t> chosen, StepDone done) {
+    std::vector<KeyedItem> items;
+    std::vector<Version> before;
+    items.reserve(chosen.size());
+    before.reserve(chosen.size());
+    for (const std::size_t at : chosen) {
+      Item& item = reply_.items[at].item;
+      // The reply keeps the name of a staged value, which is discarded if it is not installed.
+      Value value = item.value.encoding == kStagedEncoding ? item.value : std::move(item.value);
+      items.push_back({key_at(at), {item.version, item.expiry, std::move(value)}});
+      before.push_back(result_.versions[asked_[at]]);
+    }
+    const auto has_failed = std::make_shared<bool>(false);
+    auto on_key = [this, has_failed, chosen = std::move(chosen)](std::size_t index,
+                                                                 StoreOutcome outcome) {
+      *has_failed = *has_failed || outcome == StoreOutcome::Failed;
+      on_installed(chosen[index], outcome);
+    };
+    auto on_end = [has_failed, done = std::move(done)]() mutable { done(!*has_failed); };
+    puller_.replica_.install_wave(std::move(items), before, {std::move(on_key), std::move(on_end)});
+  }
+
+  void on_installed(std::size_t at, StoreOutcome outcome) {
+    if (outcome == StoreOutcome::Done) {
+      const Version& after = reply_.items[at].item.version;
+      const Version before = std::exchange(result_.versions[asked_[at]], after);
+      const bool is_conflict =
+          !before.is_zero() && before.stamp > reply_.synced && before.stamp != after.stamp;
+      ++node_.counters.repaired_keys.at(static_cast<std::size_t>(options_.cause));
+      node_.counters.conflicts += is_conflict ? 1 : 0;
+    } else if (outcome == StoreOutcome::Rejected) {
+      give_up(at, false);
+    }
   }
 
   void give_up(std::size_t at, bool is_too_large) {
     result_.is_settled = false;
-    puller_.unrepairable_.note({key_at(at).front(), reply_.items[at].item.version}, is_too_large);
+    puller_.unrepairable_.note({key_at(at), reply_.items[at].item.version}, is_too_large);
   }
 
   Puller& puller_;

@@ -28,7 +28,7 @@ class LocalReplica;
 class UnrepairableKeys;
 struct NodeContext;
 
-inline constexpr std::size_t kKeysPerFetch = 512;
+inline constexpr std::size_t kKeysPerFetch = kWaveKeysMax;
 
 /// What a recovery may do with one of its sources, beyond an ordinary pull.
 struct RecoveryRights {

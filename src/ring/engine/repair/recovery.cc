@@ -202,7 +202,7 @@ void Recovery::pull_keys(const RunPtr& run, std::vector<std::string> keys, Choic
     return;
   }
   node_.store.inspect(
-      keys, choice == Choice::WithoutValue ? Detail::WithExpiry : Detail::VersionOnly,
+      keys, choice == Choice::WithoutValue ? Detail::WithPresence : Detail::VersionOnly,
       [this, run, keys, choice, done = std::move(done)](Inspection&& found) mutable {
         const auto wanted = std::make_shared<std::vector<Record>>();
         for (std::size_t i = 0; i < found.keys.size(); ++i) {

@@ -11,6 +11,12 @@ namespace {
 
 using Segments = std::vector<std::uint16_t>;
 
+/// Messages cost more than keys, so a round over sparse segments lists more of them at once. It
+/// aims a little below one wave, because a few keys beyond it would need messages of their own.
+constexpr std::size_t kPartRecords = kWaveKeysMax * 3 / 4;
+constexpr std::size_t kPartSegmentsMax = 512;
+static_assert(kPartSegmentsMax <= kRepairBatchMax);
+
 SourceIdentity own_identity(const NodeContext& node) {
   return {.ring_hash = node.layout().hash(), .incarnation = node.state.get().incarnation};
 }
@@ -39,6 +45,9 @@ class Round : public std::enable_shared_from_this<Round> {
 
  private:
   bool is_valid() const {
+    if (options_.is_superseded && options_.is_superseded()) {
+      return false;
+    }
     return node_.state.is_current(generation_) && node_.layout().hash() == source_.ring_hash &&
            (options_.pull.log == nullptr || !options_.pull.log->is_cancelled);
   }
@@ -66,7 +75,7 @@ class Round : public std::enable_shared_from_this<Round> {
     for (std::size_t i = 0; i < own.size(); ++i) {
       const auto child =
           static_cast<std::uint16_t>((request.nodes[i / kFanOut] * kFanOut) + (i % kFanOut));
-      if (own[i] != reply->children[i] &&
+      if (may_differ(own[i], reply->children[i]) &&
           (segments_.empty() || std::ranges::binary_search(segments_, child))) {
         differing.push_back(child);
       }
@@ -81,6 +90,12 @@ class Round : public std::enable_shared_from_this<Round> {
     } else {
       copy(std::move(differing));
     }
+  }
+
+  /// Where the peer has no records, only a round that also erases keys has anything to do.
+  bool may_differ(std::uint64_t own_digest, std::uint64_t peer_digest) const {
+    const bool erases = options_.pull.rights != nullptr || options_.pull.log != nullptr;
+    return own_digest != peer_digest && (peer_digest != 0 || erases);
   }
 
   void look_again(Segments differing) {
@@ -114,7 +129,7 @@ class Round : public std::enable_shared_from_this<Round> {
       lane(!has_failed_);
       return;
     }
-    const std::size_t count = std::min<std::size_t>(kSegmentsPerStep, segments_.size() - next_);
+    const std::size_t count = std::min(part_segments_, segments_.size() - next_);
     const auto part = std::span(segments_).subspan(next_, count);
     next_ += count;
     copy_part({.segments = {part.begin(), part.end()}},
@@ -132,10 +147,14 @@ class Round : public std::enable_shared_from_this<Round> {
       std::vector<Record> own;
     };
     const auto part = std::make_shared<Part>();
-    const auto both = Join::start([this, part, done = std::move(done)](bool is_listed) mutable {
+    const auto both = Join::start([this, part, segments = request.segments.size(),
+                                   done = std::move(done)](bool is_listed) mutable {
       if (!is_listed || part->theirs.source != source_ || !is_valid()) {
         done(false);
       } else {
+        const std::size_t records = std::max(part->theirs.records.size(), part->own.size());
+        part_segments_ = std::clamp<std::size_t>(kPartRecords * segments / (records + 1),
+                                                 kSegmentsPerStep, kPartSegmentsMax);
         pull_difference(part->theirs, part->own, std::move(done));
       }
     });
@@ -154,6 +173,7 @@ class Round : public std::enable_shared_from_this<Round> {
     std::ranges::sort(own, {}, &Record::key);
     std::vector<bool> is_matched(own.size());
     std::vector<Record> wanted;
+    wanted.reserve(theirs.records.size());
     std::size_t listed_bytes = 0;
     for (Record& record : theirs.records) {
       listed_bytes += record.key.size() + kVersionBytes;
@@ -226,6 +246,7 @@ class Round : public std::enable_shared_from_this<Round> {
   SourceIdentity source_;
   unsigned leaf_depth_;
   Segments segments_;  // Those that differ, once the descent has reached the leaves.
+  std::size_t part_segments_ = kSegmentsPerStep;
   std::size_t next_ = 0;
   std::size_t copied_ = 0;
   bool has_failed_ = false;

@@ -10,6 +10,7 @@
 // Lifetime: Destroying `node` drops outstanding callbacks without calling them.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "ring/engine/repair/puller.h"
@@ -31,6 +32,8 @@ struct RoundOptions {
   /// Without digests, every segment is listed. They cover only what both nodes own.
   bool uses_digests = true;
   bool looks_twice = false;
+  /// If set, the round fails as soon as it returns true.
+  std::function<bool()> is_superseded{};
   /// If set, the round keeps `done` and `total` up to date. It must outlive the round.
   Progress* progress = nullptr;
 };

@@ -37,6 +37,10 @@ void KeyLocks::acquire(std::span<const std::string> keys, base::Callback<void()>
   }
 }
 
+bool KeyLocks::is_free(std::string_view key) const {
+  return !queues_.contains(hash_bytes(key));
+}
+
 void KeyLocks::grant(base::Callback<void()> run) {
   if (side_lock_ == nullptr) {
     run();

@@ -14,6 +14,7 @@
 #include <memory_resource>
 #include <span>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -33,6 +34,8 @@ class KeyLocks {
   void acquire(std::span<const std::string> keys, base::Callback<void()> run);
   /// Operations that were waiting may run before this returns.
   void release(std::span<const std::string> keys);
+  /// Whether acquire() would not have to wait for another holder of `key`.
+  bool is_free(std::string_view key) const;
   bool empty() const noexcept { return queues_.empty(); }
 
  private:

@@ -117,8 +117,10 @@ void RecordIndex::note(std::string_view key, const Version& before, const Versio
     counts_[segment] += added;
     count_ += added;
   }
-  for (auto [overlay, end] = overlays_.equal_range(segment); overlay != end; ++overlay) {
-    overlay->second.push_back({std::string(key), after});
+  for (OpenListing& listing : listings_) {
+    if (std::ranges::binary_search(listing.segments, segment)) {
+      listing.written.insert_or_assign(std::string(key), after);
+    }
   }
 }
 
@@ -128,26 +130,30 @@ bool RecordIndex::lacks(const std::string& key) const {
 }
 
 void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
-  const auto all = std::make_shared<std::vector<Record>>();
-  const auto join = Join::start([all, done = std::move(done)](bool is_listed) mutable {
-    done(is_listed ? all.get() : nullptr);
+  const bool skips_empty = are_counts_exact_ && state_.is_ready();
+  std::vector<std::uint16_t> needed;
+  std::ranges::copy_if(segments, std::back_inserter(needed), [&](std::uint16_t segment) {
+    return !skips_empty || counts_[segment] != 0;
   });
-  for (const std::uint16_t segment : segments) {
-    if (are_counts_exact_ && counts_[segment] == 0 && state_.is_ready()) {
-      continue;
-    }
-    const auto overlay = overlays_.emplace(segment, std::vector<Record>());
-    node_.store.list(segment, [this, overlay, all, step = join->branch()](Listing&& listing) {
-      const bool is_listed = listing.outcome == StoreOutcome::Done;
-      if (is_listed) {
-        finish_listing(overlay, listing.records);
-        std::ranges::move(listing.records, std::back_inserter(*all));
-      }
-      overlays_.erase(overlay);
-      step(is_listed);
+  if (needed.empty()) {
+    node_.environment.after(base::Millis(0), [done = std::move(done)]() mutable {
+      std::vector<Record> none;
+      done(&none);
     });
+    return;
   }
-  node_.environment.after(base::Millis(0), [join] { join->close(); });
+  // A peer may name the segments in any order.
+  std::ranges::sort(needed);
+  needed.erase(std::ranges::unique(needed).begin(), needed.end());
+  const auto open = listings_.insert(listings_.end(), {.segments = std::move(needed)});
+  node_.store.list(open->segments, [this, open, done = std::move(done)](Listing&& listing) mutable {
+    const bool is_listed = listing.outcome == StoreOutcome::Done;
+    if (is_listed) {
+      finish_listing(*open, listing.records);
+    }
+    listings_.erase(open);
+    done(is_listed ? &listing.records : nullptr);
+  });
 }
 
 void RecordIndex::list_from(std::uint32_t first, Listed done) {
@@ -156,26 +162,34 @@ void RecordIndex::list_from(std::uint32_t first, Listed done) {
   list(segments, std::move(done));
 }
 
-/// Brings a listing up to date, and makes the segment's digests match it.
-void RecordIndex::finish_listing(Overlays::iterator overlay, std::vector<Record>& records) {
-  const std::uint32_t segment = overlay->first;
-  for (const Record& written : overlay->second) {
-    std::erase_if(records, [&](const Record& record) { return record.key == written.key; });
-    if (!written.version.is_zero()) {
-      records.push_back(written);
+/// Brings a listing up to date, and makes the counts and digests of its segments match it.
+void RecordIndex::finish_listing(const OpenListing& listing, std::vector<Record>& records) {
+  const unsigned bits = node_.settings.segment_bits;
+  // Only damage could have put a record into another segment than its own.
+  std::erase_if(records, [&](const Record& record) {
+    return listing.written.contains(record.key) ||
+           !std::ranges::binary_search(listing.segments, segment_of(record.key, bits));
+  });
+  for (const auto& [key, version] : listing.written) {
+    if (!version.is_zero()) {
+      records.push_back({key, version});
     }
   }
   apply_toggles();
-  for (auto& [partner, digests] : digests_) {
-    digests[segment] = 0;
+  for (const std::uint16_t segment : listing.segments) {
+    for (auto& [partner, digests] : digests_) {
+      digests[segment] = 0;
+    }
+    count_ -= std::exchange(counts_[segment], 0);
   }
   for (const Record& record : records) {
     const std::uint64_t key_hash = hash_bytes(record.key);
+    const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - bits));
     toggle(segment, record.key, record_hash(key_hash, record.version));
     raise_latest(key_hash, record.version);
+    ++counts_[segment];
   }
-  const auto count = static_cast<std::int32_t>(records.size());
-  count_ += count - std::exchange(counts_[segment], count);
+  count_ += std::ssize(records);
 }
 
 std::vector<std::uint64_t> RecordIndex::children(NodeId peer, unsigned depth,

@@ -14,6 +14,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <span>
@@ -77,8 +79,11 @@ class RecordIndex {
                                       std::span<const std::uint16_t> nodes);
 
  private:
-  /// For each listing in progress, the writes that its segment has received meanwhile.
-  using Overlays = std::multimap<std::uint32_t, std::vector<Record>>;
+  /// A listing in progress, with the writes that its segments have received meanwhile.
+  struct OpenListing {
+    std::vector<std::uint16_t> segments{};  // In ascending order.
+    std::map<std::string, Version, std::less<>> written{};
+  };
 
   /// More groups make it rarer that a newer write of another key hides that a version is low.
   static constexpr std::size_t kStampGroups = 2048;
@@ -94,7 +99,7 @@ class RecordIndex {
   void apply_toggles();
   void raise_latest(std::uint64_t key_hash, const Version& version);
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
-  void finish_listing(Overlays::iterator overlay, std::vector<Record>& records);
+  void finish_listing(const OpenListing& listing, std::vector<Record>& records);
   void toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash);
 
   NodeRuntime& node_;
@@ -109,7 +114,7 @@ class RecordIndex {
   std::array<std::uint64_t, kStampGroups> latest_{};
   std::array<std::uint64_t, kStampGroups> latest_unordered_by_group_{};
   std::uint64_t latest_unordered_ = 0;
-  Overlays overlays_;
+  std::list<OpenListing> listings_;
   std::uint64_t rebuild_ = 0;  // Identifies the latest rebuild.
   bool is_built_ = false;
   bool are_counts_exact_ = false;  // Empty segments need not be listed.

@@ -240,8 +240,7 @@ Listing DiskReplica::list(std::uint32_t first, std::uint32_t last) {
 void DiskReplica::walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit) {
   transaction_.scan_segments(
       first, last, [&](std::string_view key, const durable::Item& item, std::string_view version) {
-        const std::optional<TableEntry> entry = unpack_version_record(version);
-        return !entry || visit(key, *entry, item);
+        return visit(key, unpack_version_record(version).value_or(TableEntry{}), item);
       });
 }
 

@@ -50,8 +50,8 @@ class DiskReplica {
   /// Returns the versions of the keys in the segments from `first` to `last`. A segment is a range
   /// of key hashes.
   Listing list(std::uint32_t first, std::uint32_t last);
-  /// Visits the values of those segments that carry their versions, with one scan in the order of
-  /// their hashes. That leaves tombstones, large values and values of layout 2 to load().
+  /// Visits the values of those segments, with one scan in the order of their hashes. A value that
+  /// does not carry its version, such as a large one or one of layout 2, gets the zero version.
   void walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit);
   /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
   ScanPage scan(std::string_view cursor);

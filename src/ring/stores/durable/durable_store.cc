@@ -4,7 +4,7 @@
 //
 // Opening has no time limit, because an upgrade in place keeps the database from the new process
 // until the old one has released it.
-#include <functional>
+#include <memory>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -13,8 +13,8 @@
 #include "core/base/printable.h"
 #include "ring/stores/durable/disk_log.h"
 #include "ring/stores/durable/disk_state.h"
+#include "ring/stores/durable/disk_waves.h"
 #include "ring/stores/durable/replica_jobs.h"
-#include "ring/stores/durable/segment_runs.h"
 #include "ring/stores/server_store.h"
 #include "ring/stores/strings/script_terms.h"
 #include "store/durable/database.h"
@@ -43,7 +43,6 @@ class DurableStore final : public ServerStore {
       : context_(context),
         database_(place.durable),
         jobs_(context.loop, place.durable, context.options.is_redis),
-        runs_(context.loop, std::bind_front(&DurableStore::list_run, this)),
         timer_(net::Timer::Callback::to<&DurableStore::on_tick>(this)) {}
 
   void open(StoreListener& listener) override {
@@ -117,8 +116,42 @@ class DurableStore final : public ServerStore {
     submit(OnRefusal::Reject, std::move(done),
            [name = key, content = item](DiskReplica& disk) { return disk.install(name, content); });
   }
-  void list(std::uint32_t segment, Done<Listing> done) override {
-    runs_.list(segment, std::move(done));
+  /// One damaged value refuses the whole job. Each key then gets a job of its own.
+  void load_wave(std::vector<std::string> keys, const LoadTerms& /*terms*/,
+                 WaveDone<Loaded> done) override {
+    const auto names = std::make_shared<const std::vector<std::string>>(std::move(keys));
+    submit<DiskWave<Loaded>>(
+        OnRefusal::Reject,
+        [this, names, finish = std::move(done)](DiskWave<Loaded>&& wave) mutable {
+          if (wave.outcome == StoreOutcome::Rejected) {
+            ServerStore::load_wave(*names, {}, std::move(finish));
+          } else {
+            finish_wave(wave, names->size(), finish);
+          }
+        },
+        [names](DiskReplica& disk) { return load_disk_wave(disk, *names); });
+  }
+  /// A full disk refuses the whole job, although it may take some of the items alone.
+  void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) override {
+    refresh_state();
+    const auto all = std::make_shared<const std::vector<KeyedItem>>(std::move(items));
+    submit<DiskWave<StoreOutcome>>(
+        OnRefusal::Reject,
+        [this, all, wipes = wipes_,
+         finish = std::move(done)](DiskWave<StoreOutcome>&& wave) mutable {
+          if (wave.outcome == StoreOutcome::Rejected && all->size() > 1 && wipes == wipes_) {
+            ServerStore::install_wave(*all, std::move(finish));
+          } else {
+            finish_wave(wave, all->size(), finish);
+          }
+        },
+        [all](DiskReplica& disk) { return install_disk_wave(disk, *all); });
+  }
+  void list(std::span<const std::uint16_t> segments, Done<Listing> done) override {
+    submit(OnRefusal::CloseAsDamaged, std::move(done),
+           [numbers = owned(segments)](DiskReplica& disk) {
+             return list_disk_segments(disk, numbers);
+           });
   }
   void scan(const std::string& cursor, Done<ScanPage> done) override {
     submit(OnRefusal::Reject, std::move(done),
@@ -196,9 +229,15 @@ class DurableStore final : public ServerStore {
                  });
   }
 
-  void list_run(std::uint32_t first, std::uint32_t last, Done<Listing> done) {
-    submit(OnRefusal::CloseAsDamaged, std::move(done),
-           [first, last](DiskReplica& disk) { return disk.list(first, last); });
+  template <typename Result>
+  static void finish_wave(DiskWave<Result>& wave, std::size_t count, WaveDone<Result>& done) {
+    for (std::size_t i = 0; wave.outcome != StoreOutcome::Done && i < count; ++i) {
+      done.on_key(i, Result{wave.outcome});
+    }
+    for (auto& [index, result] : wave.results) {
+      done.on_key(index, std::move(result));
+    }
+    done.on_end();
   }
 
   void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
@@ -316,7 +355,6 @@ class DurableStore final : public ServerStore {
     may_skip_fsync_ = false;
     tick_after(delay);
     listener_->on_store_closed(reason);
-    runs_.flush();  // The collected listings fail with the other jobs.
     jobs_.abandon();
   }
 
@@ -398,7 +436,6 @@ class DurableStore final : public ServerStore {
   const StoreContext& context_;
   const std::shared_ptr<durable::Database> database_;
   ReplicaJobs jobs_;
-  SegmentRuns runs_;
   net::Timer timer_;
   StoreListener* listener_ = nullptr;
   Stage stage_ = Stage::Closed;

@@ -27,8 +27,6 @@ namespace kvferry::convergence {
 inline constexpr std::string_view kHardStateRecordPrefix = "M";
 inline constexpr std::string_view kHeaderRecordKey = "S";
 inline constexpr std::string_view kTrustRecordKey = "T";
-/// One scan lists at most this many adjacent segments.
-inline constexpr std::uint32_t kSegmentsPerPrefixByte = 256;
 
 struct DiskHeader {
   bool is_intact = false;          // Cleared by an opening that finds a loss, and set by a save.

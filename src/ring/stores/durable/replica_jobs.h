@@ -20,6 +20,7 @@
 #include "core/net/loop.h"
 #include "ring/model/store.h"
 #include "ring/stores/durable/disk_replica.h"
+#include "ring/stores/durable/disk_waves.h"
 #include "store/durable/client.h"
 #include "store/durable/job.h"
 
@@ -29,7 +30,8 @@ class ReplicaJobs {
  public:
   /// It is std::monostate if the work did not run, because the trust record was gone.
   using Result = std::variant<std::monostate, Inspection, Written, Loaded, Listing, ScanPage,
-                              LogExecuted, LogApplied, StoreOutcome, std::optional<StoreOpening>>;
+                              LogExecuted, LogApplied, StoreOutcome, std::optional<StoreOpening>,
+                              DiskWave<Loaded>, DiskWave<StoreOutcome>>;
   using Work = base::Callback<Result(DiskReplica&)>;
   /// `result` is null if the job was abandoned.
   using Waiter = base::Callback<void(const durable::JobOutcome& outcome, Result* result)>;

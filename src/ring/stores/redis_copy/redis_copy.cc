@@ -41,9 +41,7 @@ struct ValueLoad {
   RedisReads& reads;
   std::string key;
   PieceCursor cursor{};
-  std::size_t budget = 0;  // These two are as in kLoadScript.
-  std::string_view dumps{};
-  bool takes_field_times = false;
+  ValueForm form{};
   Store::Done<Loaded> done{};
 };
 
@@ -113,10 +111,10 @@ void load_by_script(ValueLoad load) {
   append_command(load.reads.commands_in(database),
                  {"EVAL", kLoadScript, "0", Decimal(link.server_database(database)).text(),
                   link.version_db_text, plain_key_of(load.key), load.cursor.snapshot,
-                  load.cursor.position, Decimal(load.budget).text(), load.dumps,
-                  load.takes_field_times && link.expires_fields ? "1" : "0", kStagingLifetimeMs});
+                  load.cursor.position, Decimal(load.form.budget).text(), load.form.dumps,
+                  load.form.takes_field_times ? "1" : "0", kStagingLifetimeMs});
   const bool is_bounded =
-      load.budget != 0 && (load.cursor.snapshot.empty() || !load.cursor.position.empty());
+      load.form.budget != 0 && (load.cursor.snapshot.empty() || !load.cursor.position.empty());
   finish_round(std::move(load), is_bounded ? base::Millis(0) : kSlowWorkTimeMax,
                [](ValueLoad held, std::string_view reply, Loaded loaded) {
                  take_piece(held.cursor, reply, loaded);
@@ -129,15 +127,16 @@ void load_by_script(ValueLoad load) {
 void load_short_string(ValueLoad load) {
   std::string& out = load.reads.commands_in(database_of(load.key));
   const std::string_view key = plain_key_of(load.key);
-  if (load.budget == 0) {
+  if (load.form.budget == 0) {
     append_value_read(out, key, Encoding::String);
   } else {
-    append_command(out, {"EVAL", kShortStringScript, "1", key, Decimal(load.budget).text()});
+    append_command(out, {"EVAL", kShortStringScript, "1", key, Decimal(load.form.budget).text()});
   }
   finish_round(std::move(load), {}, [](ValueLoad held, std::string_view reply, Loaded loaded) {
     const std::optional<std::string_view> bytes = resp::bulk_of(reply.substr(reply.find('\n') + 1));
     if (loaded.item.is_present() &&
-        (!bytes || bytes->size() > (held.budget == 0 ? kWholeValueBytesMax : held.budget))) {
+        (!bytes ||
+         bytes->size() > (held.form.budget == 0 ? kWholeValueBytesMax : held.form.budget))) {
       load_by_script(std::move(held));
       return;
     }
@@ -212,20 +211,46 @@ void send_staging(RedisLink& link, std::string_view commands, std::size_t count,
 
 }  // namespace
 
+ValueForm ValueForm::of(const RedisLink& link, const LoadTerms& terms,
+                        std::string_view own_format) {
+  const bool is_in_pieces = terms.cursor && link.copies_pieces;
+  const std::string_view otherwise =
+      terms.format == kBackupValueFormat && !is_in_pieces ? "expiring" : "";
+  return {.budget = is_in_pieces ? kPieceBytes : 0,
+          .dumps = terms.format == own_format ? "all" : otherwise,
+          .takes_field_times = is_in_pieces && link.expires_fields};
+}
+
+void append_wave_load(std::string& out, const RedisLink& link, const ValueForm& form,
+                      std::span<const std::string> keys, std::size_t room) {
+  const std::string script = "local function load(ARGV)" + std::string(kLoadScript) + " end" +
+                             std::string(kLoadWaveScript);
+  const Decimal database(link.server_database(database_of(keys.front())));
+  const Decimal budget(form.budget);
+  const Decimal room_text(room);
+  std::vector<std::string_view> words = {"EVAL", script, "0", database.text(),
+                                         link.version_db_text};
+  words.insert(words.end(), {"", "", "", budget.text(), form.dumps,
+                             form.takes_field_times ? "1" : "0", "", room_text.text()});
+  for (const std::string& key : keys) {
+    words.push_back(plain_key_of(key));
+  }
+  resp::append_request(words, out);
+}
+
+void take_first_piece(std::string_view reply, Loaded& loaded) {
+  take_piece({}, reply, loaded);
+}
+
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                      const LoadTerms& terms, std::string_view own_format,
                      Store::Done<Loaded> done) {
-  const bool is_in_pieces = terms.cursor && link.copies_pieces;
-  const std::string_view cursor = is_in_pieces ? terms.cursor.value_or("") : "";
-  const std::string_view otherwise =
-      terms.format == kBackupValueFormat && !is_in_pieces ? "expiring" : "";
   ValueLoad load{.link = link,
                  .reads = reads,
                  .key = key,
-                 .budget = is_in_pieces ? kPieceBytes : 0,
-                 .dumps = terms.format == own_format ? "all" : otherwise,
-                 .takes_field_times = is_in_pieces,
+                 .form = ValueForm::of(link, terms, own_format),
                  .done = std::move(done)};
+  const std::string_view cursor = load.form.budget == 0 ? "" : terms.cursor.value_or("");
   if (cursor == kSnapshotCursor) {
     load.cursor.snapshot =
         snapshot_name(hash_bytes(key, static_cast<std::uint64_t>(link.context.ring_unix_ms())) +

@@ -8,6 +8,7 @@
 // Threads:  that of the engine, which versions and repairs the replicas of this node.
 #pragma once
 
+#include <cstddef>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,7 +18,23 @@
 
 namespace kvferry::convergence {
 
-/// Store::load(). If the terms name `own_format`, small collections are read with DUMP.
+/// How kLoadScript reads values for one receiver.
+struct ValueForm {
+  /// If the terms name `own_format`, small collections are read with DUMP.
+  static ValueForm of(const RedisLink& link, const LoadTerms& terms, std::string_view own_format);
+
+  std::size_t budget = 0;  // These two are as in the script.
+  std::string_view dumps{};
+  bool takes_field_times = false;
+};
+
+/// Appends EVAL to read `keys` of one database, or their first pieces, until it has `room` bytes.
+void append_wave_load(std::string& out, const RedisLink& link, const ValueForm& form,
+                      std::span<const std::string> keys, std::size_t room);
+/// Completes `loaded`, which has a key's version and expiry, from its element of the reply.
+void take_first_piece(std::string_view reply, Loaded& loaded);
+
+/// Store::load().
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                      const LoadTerms& terms, std::string_view own_format, Store::Done<Loaded> done);
 

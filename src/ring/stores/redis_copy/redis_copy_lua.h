@@ -99,6 +99,40 @@ end
 if snapshot ~= '' and at == '' then call('UNLINK', key) end
 return {encoding, at, content})lua";
 
+/// It follows kLoadScript as the function `load`, and runs that for the keys from ARGV[11] on,
+/// until their contents have ARGV[10] bytes. The reply has one element for each, which is 0 for an
+/// error.
+inline constexpr std::string_view kLoadWaveScript = R"lua(
+local arguments, room, replies = {unpack(ARGV, 1, 9)}, tonumber(ARGV[10]), {}
+for i = 11, #ARGV do
+  arguments[3] = ARGV[i]
+  local has_run, reply = pcall(load, arguments)
+  replies[i - 10] = has_run and reply or 0
+  local content = has_run and reply[3] or ''
+  for _, word in ipairs(type(content) == 'table' and content or {content}) do room = room - #word end
+  if room <= 0 then break end
+end
+return replies)lua";
+
+/// Restores keys from DUMPs and sets their records. After the version database and a size, each key
+/// has its database, name, expiry and payload, and its record's hash, field and content. The reply
+/// has 1 for each key that was restored, and 0 for one that is unchanged. RESTORE would block the
+/// server while it frees the old value, so a key above that size is left alone.
+inline constexpr std::string_view kRestoreWaveScript = R"lua(
+local call, bytes_max, replies = redis.call, tonumber(ARGV[2]), {}
+for i = 3, #ARGV, 7 do
+  local data, key, expiry, payload, segment, field, record = unpack(ARGV, i, i + 6)
+  call('SELECT', data)
+  local is_restored = (call('MEMORY', 'USAGE', key) or 0) <= bytes_max and
+    not redis.pcall('RESTORE', key, expiry, payload, 'REPLACE', 'ABSTTL').err
+  if is_restored then
+    call('SELECT', ARGV[1])
+    call('HSET', segment, field, record)
+  end
+  replies[#replies + 1] = is_restored and 1 or 0
+end
+return replies)lua";
+
 /// Adds the elements from ARGV[12] on to the staged value `previous`, which is then called `name`.
 /// It returns 1, or 0 if that has failed and nothing is left. `command` is "" to discard the value.
 ///

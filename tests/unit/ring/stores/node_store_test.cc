@@ -247,7 +247,7 @@ TEST_P(Contract, CallbacksRunInTheOrderOfExecution) {
         EXPECT_EQ(inspection.keys.at(0).version, version(confirmed));
         --reads;
       });
-      node.store->list(segment_of("k"), [&](const Listing& listing) {
+      node.store->list(rig::segments_of("k"), [&](const Listing& listing) {
         EXPECT_THAT(listing.records, Contains(Record{"k", version(confirmed)}));
         --reads;
       });
@@ -421,7 +421,7 @@ TEST_P(Servers, APauseOfTheNodeIsNoTimeout) {
   node.start();
   // The request leaves only after the pause, when its deadline has already passed.
   Awaited<Listing> listing;
-  node.store->list(0, listing.callback());
+  node.store->list(rig::segments_of("k"), listing.callback());
   Awaited<Loaded> loaded;
   node.store->load("k", {}, loaded.callback());
   std::this_thread::sleep_for(base::Millis(1100));

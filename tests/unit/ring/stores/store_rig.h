@@ -57,6 +57,11 @@ inline Item string_item(Version item_version, std::string bytes, Expiry expiry =
   return {.version = item_version, .expiry = expiry, .value = {.bytes = std::move(bytes)}};
 }
 
+/// The argument of Store::list() for one key.
+inline std::vector<std::uint16_t> segments_of(std::string_view key) {
+  return {static_cast<std::uint16_t>(segment_of(key))};
+}
+
 /// The result of an operation that may still be outstanding.
 template <typename Result>
 struct Awaited {
@@ -224,7 +229,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
   }
   std::vector<Record> records_beside(const std::string& key) {
     Listing listing =
-        run<Listing>([&](auto done) { store->list(segment_of(key), std::move(done)); });
+        run<Listing>([&](auto done) { store->list(segments_of(key), std::move(done)); });
     EXPECT_EQ(listing.outcome, StoreOutcome::Done);
     return std::move(listing.records);
   }

@@ -37,6 +37,17 @@ TEST(KeyLocks, ARequestDoesNotWaitForItself) {
   EXPECT_TRUE(locks.empty());
 }
 
+TEST(KeyLocks, AKeyIsNotFreeWhileARequestHoldsItOrWaitsWithIt) {
+  KeyLocks locks;
+  locks.acquire(Keys{"a"}, [] {});
+  locks.acquire(Keys{"a", "b"}, [] {});
+  EXPECT_FALSE(locks.is_free("a") || locks.is_free("b"));
+  EXPECT_TRUE(locks.is_free("c"));
+  locks.release(Keys{"a"});
+  locks.release(Keys{"a", "b"});
+  EXPECT_TRUE(locks.is_free("a") && locks.is_free("b"));
+}
+
 TEST(KeyLocks, ALongQueueDoesNotNestOnTheStack) {
   KeyLocks locks;
   const Keys keys{"a"};

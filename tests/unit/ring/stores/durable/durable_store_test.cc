@@ -197,7 +197,7 @@ TEST(DurableStore, ARefusedMsetChangesNoKey) {
   }
 }
 
-TEST(DurableStore, AWalkVisitsTheValuesThatCarryTheirVersions) {
+TEST(DurableStore, AWalkVisitsAllValuesWithTheVersionsThatTheyCarry) {
   StoreRig node(rig::kDurableRedis);
   start_filled(node);
   node.overwrite({"a"}, version(3), node.remove("a"));
@@ -207,11 +207,12 @@ TEST(DurableStore, AWalkVisitsTheValuesThatCarryTheirVersions) {
     KnownRecords known;
     DiskReplica disk(transaction, known, true);
     disk.walk(0, (1U << kSegmentBits) - 1, [&](auto key, const auto& entry, const auto& item) {
-      EXPECT_EQ(loaded_of(entry, &item).item.value.bytes, "y");
+      EXPECT_EQ(loaded_of(entry, &item).item.value.bytes, key == "b" ? "y" : test::pattern(20'000));
       return visited.emplace(key, entry.version).second;
     });
   });
-  EXPECT_THAT(visited, ElementsAre(testing::Pair("b", version(2))));
+  EXPECT_THAT(visited,
+              ElementsAre(testing::Pair("b", version(2)), testing::Pair("large", Version{})));
 }
 
 /// Changes a byte of `text` in the table file that has it.
@@ -259,7 +260,9 @@ TEST(DurableStore, ClosesWithAdviceIfItCannotListItsRecords) {
   StoreRig node(rig::kDurableRedis);
   start_filled(node);
   node.database->close();
-  EXPECT_EQ(node.run<Listing>([&](auto done) { node.store->list(0, std::move(done)); }).outcome,
+  EXPECT_EQ(node.run<Listing>(
+                    [&](auto done) { node.store->list(rig::segments_of("k"), std::move(done)); })
+                .outcome,
             StoreOutcome::Failed);
   EXPECT_THAT(node.reason, HasSubstr("an empty directory"));
 }

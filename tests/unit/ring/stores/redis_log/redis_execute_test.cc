@@ -52,7 +52,7 @@ TEST_P(RedisLog, ANodeThatDiesAfterAScriptFindsItsUndeclaredKeysVersioned) {
   const Line script{"EVAL", "redis.call('INCR', 'u')", "1", "k"};
   node.lead({"SELECT 1", script});  // Only the first call of a script takes two round trips.
   // This callback runs before the store takes in the script's reply, and ends the connection.
-  node.store->list(0, [&node](const Listing& /*listing*/) {
+  node.store->list(rig::segments_of("k"), [&node](const Listing& /*listing*/) {
     const auto deadline = std::chrono::steady_clock::now() + test::kStepTimeMax;
     while (node.ask("EXISTS u") != ":1\r\n" && std::chrono::steady_clock::now() < deadline) {
     }
