@@ -18,6 +18,9 @@ namespace {
 /// While a purge is urgent, a node starts at most this many rounds with a partner per status
 /// interval.
 constexpr int kUrgentRoundsPerStatus = 4;
+/// A recovering partner is still compared this often, so that a long recovery raises no alert about
+/// the age of the last round.
+constexpr base::Seconds kRecoveringRoundPauseMax{120};
 
 }  // namespace
 
@@ -84,13 +87,33 @@ void AntiEntropy::step() {
     const Schedule& schedule = schedules_[partner];
     const bool is_due = schedule.due <= now && schedule.retry.is_due(now);
     const bool is_earliest = !next || schedule.due < next->first;
-    if (is_due && is_earliest && node_.peers.in_step(partner) != nullptr) {
+    const NodeStatus* const status = node_.peers.in_step(partner);
+    if (is_due && is_earliest && status != nullptr && !is_left_out(*status, schedule)) {
       next = {schedule.due, partner};
     }
   }
   if (next) {
     start_round(next->second);
   }
+}
+
+/// Whether a round with the partner can wait until it has recovered. Such a round would list every
+/// segment that the partner has yet to copy, and find nothing. Skipping it only delays `synced`,
+/// and the partner holds the horizon back anyway.
+bool AntiEntropy::is_left_out(const NodeStatus& partner, const Schedule& schedule) const {
+  // Elections, failovers and operators wait for these rounds.
+  const bool is_first = !schedule.is_compared || schedule.synced.is_zero();
+  const bool follows_failover = node_.settled() < node_.state.get().ordering.stamp;
+  if (is_first || follows_failover || schedule.is_requested) {
+    return false;
+  }
+  if (!schedule.synced_at ||
+      node_.environment.now() - *schedule.synced_at >= kRecoveringRoundPauseMax) {
+    return false;
+  }
+  // A recovering replica also takes unordered writes, and may be the only one that has them.
+  const bool may_have_news = !partner.log || partner.log->latest_unordered > schedule.synced.time;
+  return !may_have_news && !partner.state.complete.overlaps(node_.layout().owned());
 }
 
 base::Millis AntiEntropy::round_interval() const {
@@ -110,6 +133,10 @@ void AntiEntropy::start_round(NodeId peer) {
   options.places = node_.layout().owned();
   options.looks_twice = true;
   options.progress = &round_;
+  // A node whose store is new starts a round just before its recovery. Both would list all keys.
+  if (!schedule.is_requested && node_.state.get().complete.empty()) {
+    options.is_superseded = [this] { return recovery_.is_running(); };
+  }
   run_round(node_, puller_, peer, std::move(options),
             [this, &schedule, began, stamp = node_.clock.next(),
              was_requested = schedule.is_requested](bool is_complete) {

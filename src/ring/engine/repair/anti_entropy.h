@@ -24,6 +24,7 @@ class Recovery;
 class TombstonePressure;
 class UnrepairableKeys;
 struct NodeContext;
+struct NodeStatus;
 
 class AntiEntropy {
  public:
@@ -58,6 +59,7 @@ class AntiEntropy {
   };
 
   base::Millis round_interval() const;
+  bool is_left_out(const NodeStatus& partner, const Schedule& schedule) const;
   void start_round(NodeId peer);
   void finish_pass();
   void advance_synced();
