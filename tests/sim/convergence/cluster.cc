@@ -167,6 +167,10 @@ void Cluster::start(Machine& machine) {
     return;
   }
   run_.trace(machine.node.name + " STARTS");
+  if (const std::optional<NodeState> state = machine.saved_state();
+      state && &machine == changing_member && state->members.ring_id() == 0) {
+    machine.has_store_without_id = true;  // The ring may have got its id without this newcomer.
+  }
   Settings settings = layout_.settings;
   settings.protocol = machine.protocol;
   settings.options.ordering_datacenter =

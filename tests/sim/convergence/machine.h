@@ -44,7 +44,7 @@ struct Machine {
   std::string hash_tag = "{}";
   bool has_lost_data = false;
   bool has_foreign_store = false;
-  bool has_store_without_id = false;  // It was restored from before the ring got its id.
+  bool has_store_without_id = false;  // Its store is from before the ring got its id.
   bool is_outsider = false;           // It may run, but the checks do not count it as a member.
   bool may_be_replaced = false;       // The operator gives its place away while it runs.
   bool may_start = true;
