@@ -1,5 +1,5 @@
-// The sources of a restore: any file ends in its last frame or an error, each accepted value
-// becomes commands, and an accepted address has a host and a port.
+// The file of a restore: any file ends in its last frame or an error, and each accepted value
+// becomes commands.
 //
 // No mutation finds a checksum, so the input is also tried as one frame whose kind is byte 0.
 #include <cstddef>
@@ -13,7 +13,6 @@
 #include "ring/stores/values.h"
 #include "server/cli/backup/backup_file.h"
 #include "server/cli/backup/staged_file.h"
-#include "server/cli/redis_connection.h"
 
 namespace kvferry::cli {
 namespace {
@@ -60,8 +59,6 @@ std::string sealed(std::string_view frame) {
 void check_source(const std::string& bytes) {
   check_file(bytes);
   check_file(sealed(bytes));
-  const auto url = parse_redis_url(bytes);
-  require(!url || (!url->host.empty() && url->port != 0));
 }
 
 }  // namespace

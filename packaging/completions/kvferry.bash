@@ -11,6 +11,9 @@ _kvferry() {
     check:*) options='--json --strict --arg' ;;
     config:) words='show convert keys' options='' ;;
     config:*) options='-c' ;;
+    copy:*)
+      options='--replace --follow --source-cacert --source-cert --source-key --target-cacert --target-cert --target-key'
+      ;;
     explain:*) options='-c --pool --hex --tsv --keys' ;;
     mcrouter:*)
       options='--port --listen-addresses --config --config-file --config-str --validate-config --print-config --num-proxies
@@ -32,7 +35,7 @@ _kvferry() {
     *)
       options='--config --listen --backend --data-dir --password-file --admin --memory --workers --io --test-conf --daemonize
         --output --verbose --pid-file --stats-port --stats-addr --describe-stats --version'
-      [[ -n $command ]] || words='check config explain mcrouter memcached ring upgrade help version'
+      [[ -n $command ]] || words='check config copy explain mcrouter memcached ring upgrade help version'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac

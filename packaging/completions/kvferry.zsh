@@ -44,6 +44,12 @@ _kvferry_command() {
         '*:file:_files'
       ;;
     config) _arguments '1:action:(show convert keys)' '*-c[configuration]:file:_files' ;;
+    copy)
+      _arguments '--replace[accept a target with keys, and make it equal to the source]' '--follow[keep the target equal to the source]' \
+        '--source-cacert[CAs of the source]:file:_files' '--source-cert[client certificate]:file:_files' '--source-key[its key]:file:_files' \
+        '--target-cacert[CAs of the target]:file:_files' '--target-cert[client certificate]:file:_files' '--target-key[its key]:file:_files' \
+        '1:source URL:' '2:target URL:'
+      ;;
     explain)
       _arguments '*-c[configuration]:file:_files' '--pool[use this pool]:pool:' '--hex[keys are hexadecimal]' \
         '--tsv[print one line for each key]' '--keys[count the keys of a file by backend]:file:_files' '*:key:'
@@ -58,6 +64,7 @@ _kvferry() {
   local -a commands=(
     'check:check a configuration'
     'config:print a configuration or the reference of its keys'
+    'copy:copy all keys between servers, stores and rings'
     'explain:show where a key goes'
     "mcrouter:serve with mcrouter's command line and JSON"
     "memcached:serve with memcached's command line"

@@ -1,7 +1,7 @@
 kvferry_library(cli
   EXCLUDE main.cc
-  LIBS OpenSSL::Crypto
-  DEPS base net takeover placement ring_topology ring_gossip ring_discovery ring_node ring_model ring_stores ring_service durable config mcrouter stats runtime embed)
+  LIBS OpenSSL::Crypto OpenSSL::SSL
+  DEPS base net takeover placement backend topology ring_topology ring_gossip ring_discovery ring_node ring_model ring_stores ring_service durable config mcrouter stats runtime embed)
 
 add_executable(kvferry main.cc)
 target_link_libraries(kvferry PRIVATE kvf_cli)

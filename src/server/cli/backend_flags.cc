@@ -65,10 +65,6 @@ bool names_secret(const std::string& password) {
   return config::parse_secret(password).kind != config::Secret::Kind::Text;
 }
 
-std::string host_and_port(const RedisUrl& url) {
-  return config::Endpoint{.host = url.host, .port = url.port, .path = {}, .mode = {}}.to_string();
-}
-
 std::vector<std::string> list_masters(RedisConnection& sentinel) {
   const std::string reply = sentinel.call({"SENTINEL", "MASTERS"});
   std::vector<std::string_view> masters;
@@ -85,7 +81,8 @@ std::vector<std::string> list_masters(RedisConnection& sentinel) {
 
 /// Logs in only if the server refuses INFO, because a Sentinel often lacks its servers' password.
 base::Result<ProbedBackend> probe_backend(const RedisUrl& url) {
-  RedisConnection server({.host = url.host, .port = url.port}, kBackendProbeTimeout);
+  RedisConnection server({.host = url.host, .port = url.port},
+                         {.socket = {.timeout = kBackendProbeTimeout}});
   std::string reply = server.call({"INFO"});
   ProbedBackend found{.address = host_and_port(url), .needs_login = reply.starts_with('-')};
   if (found.needs_login) {
@@ -165,7 +162,7 @@ base::Result<std::vector<RedisUrl>> parse_backend_urls(const std::vector<std::st
   std::vector<RedisUrl> urls;
   for (const std::string& backend : backends) {
     auto url = parse_redis_url(backend);
-    if (!url) {
+    if (!url || url->uses_tls) {
       return backend_error(
           backend,
           fmt::format("write address {} as redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], "

@@ -30,6 +30,7 @@ constexpr const char* kUsage =
     "  check FILE...                  check a configuration, or Lua routes\n"
     "  config show|convert -c FILE    print every setting, or the file in kvferry's own form\n"
     "  config keys                    print the reference of all keys\n"
+    "  copy SOURCE TARGET             copy all keys between servers, stores and rings\n"
     "  explain -c FILE KEY...         show where a key goes, and why\n"
     "  mcrouter [options]             serve with mcrouter's command line and JSON\n"
     "  memcached [options]            serve with memcached's command line\n"

@@ -15,6 +15,7 @@
 #include "server/cli/cli_check.h"
 #include "server/cli/cli_config.h"
 #include "server/cli/command_line.h"
+#include "server/cli/copy/copy_command.h"
 #include "server/cli/explain/cli_explain.h"
 #include "server/cli/mcrouter_mode.h"
 #include "server/cli/memcached/memcached_mode.h"
@@ -32,6 +33,9 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   }
   if (word == "config") {
     return kvferry::cli::run_config(arguments);
+  }
+  if (word == "copy") {
+    return kvferry::cli::run_copy(arguments);
   }
   if (word == "explain") {
     return kvferry::cli::run_explain(arguments);

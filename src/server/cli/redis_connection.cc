@@ -1,73 +1,25 @@
 #include "server/cli/redis_connection.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <fmt/format.h>
-#include <netdb.h>
-#include <sys/socket.h>
-#include <sys/time.h>
 #include <utility>
 
-#include "core/base/number_text.h"
-#include "core/protocol/http/query.h"
 #include "core/protocol/resp/reply_scanner.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::cli {
 namespace {
 
-constexpr std::size_t kRedisReplyBytesMax = std::size_t{2} << 30;
-
-constexpr std::size_t kRedisSourceReadBytes = std::size_t{64} << 10;
-constexpr std::size_t kRedisSourceShownBytes = 200;
+constexpr std::size_t kRedisReadBytes = std::size_t{64} << 10;
+constexpr std::size_t kRedisShownReplyBytes = 300;
 
 }  // namespace
 
-/// A login without a colon is a password, as for redis-cli.
-bool read_url_login(std::string_view login, RedisUrl& url) {
-  const std::size_t colon = login.find(':');
-  const auto user =
-      http::percent_decoded(login.substr(0, colon == std::string_view::npos ? 0 : colon));
-  const auto password = http::percent_decoded(login.substr(colon + 1));
-  url.user = user.value_or("");
-  url.password = password.value_or("");
-  return user && password;
-}
-
-base::Result<RedisUrl> parse_redis_url(std::string_view text) {
-  if (!text.starts_with("redis://") && !text.starts_with("valkey://")) {
-    return base::Error(base::ErrorCode::Unsupported,
-                       "the source must be a file or a redis:// address; for a server that needs "
-                       "TLS, use a tunnel");
+RedisConnection::RedisConnection(const RedisUrl& url, const RedisConnectionOptions& options)
+    : password_variable_(options.password_variable), input_(kRedisReadBytes, '\0') {
+  if (const auto opened = socket_.open(url.host, url.port, options.socket); !opened) {
+    fail(opened.error().text());
   }
-  text.remove_prefix(text.find("//") + 2);
-  RedisUrl url;
-  bool is_sound = true;
-  if (const std::size_t at = text.rfind('@'); at != std::string_view::npos) {
-    is_sound = read_url_login(text.substr(0, at), url);
-    text.remove_prefix(at + 1);
-  }
-  if (const std::size_t slash = text.find('/'); slash != std::string_view::npos) {
-    url.database = base::to_number<std::uint16_t>(text.substr(slash + 1));
-    is_sound = is_sound && (url.database || slash + 1 == text.size());
-    text = text.substr(0, slash);
-  }
-  if (const std::size_t colon = text.rfind(':');
-      colon != std::string_view::npos && !text.ends_with(']')) {
-    is_sound = is_sound && base::read_number(text.substr(colon + 1), url.port);
-    text = text.substr(0, colon);
-  }
-  url.host = text.starts_with('[') && text.ends_with(']') ? text.substr(1, text.size() - 2) : text;
-  if (!is_sound || url.host.empty() || url.port == 0) {
-    return base::Error(base::ErrorCode::InvalidInput,
-                       "write the source as redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], with "
-                       "%25 for a percent sign");
-  }
-  return url;
-}
-
-RedisConnection::RedisConnection(const RedisUrl& url, base::Seconds timeout) {
-  connect(url, timeout);
   log_in(url);
 }
 
@@ -77,37 +29,9 @@ void RedisConnection::log_in(const RedisUrl& url) {
   }
   const std::string reply =
       url.user.empty() ? call({"AUTH", url.password}) : call({"AUTH", url.user, url.password});
+  // The reply is not shown, because a server may quote the arguments in its error.
   if (reply != "+OK\r\n") {
-    fail("the login was refused; check the user and the password, also in REDISCLI_AUTH");
-  }
-}
-
-void RedisConnection::connect(const RedisUrl& url, base::Seconds silence_max) {
-  addrinfo wanted{};
-  wanted.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (const int error =
-          getaddrinfo(url.host.c_str(), std::to_string(url.port).c_str(), &wanted, &found);
-      error != 0) {
-    fail(gai_strerror(error));
-    return;
-  }
-  const timeval timeout{.tv_sec = silence_max.count(), .tv_usec = 0};
-  int error = 0;
-  for (const addrinfo* one = found; one != nullptr && !socket_.is_set(); one = one->ai_next) {
-    base::Fd fd(socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    if (fd.is_set() &&
-        setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) == 0 &&
-        setsockopt(fd.get(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) == 0 &&
-        ::connect(fd.get(), one->ai_addr, one->ai_addrlen) == 0) {
-      socket_ = std::move(fd);
-    } else {
-      error = errno;
-    }
-  }
-  freeaddrinfo(found);
-  if (!socket_.is_set()) {
-    fail_for(error);
+    fail("the login was refused; check the user and the password, also in " + password_variable_);
   }
 }
 
@@ -117,67 +41,90 @@ void RedisConnection::fail(std::string cause) {
   }
 }
 
-void RedisConnection::fail_for(int error_number) {
-  const bool is_timeout = error_number == EAGAIN || error_number == EINPROGRESS;
-  fail(base::Error::from_errno("the connection failed", is_timeout ? ETIMEDOUT : error_number)
-           .text());
+std::string RedisConnection::rejection(std::string_view subject, std::string_view reply) const {
+  if (reply.starts_with("-NOAUTH")) {
+    return "it needs a password; put that in " + password_variable_;
+  }
+  // The error for an unknown command quotes its arguments, which may be a user's data.
+  std::string shown(reply.substr(0, std::min(reply.find('\r'), kRedisShownReplyBytes)));
+  if (const std::size_t quote = shown.find(", with args beginning"); quote != std::string::npos) {
+    const std::size_t hint = reply.rfind(" (kvferry: ");
+    shown.resize(quote);
+    shown += hint == std::string_view::npos ? "" : reply.substr(hint, reply.rfind('\r') - hint);
+  }
+  return fmt::format("it answered '{}' for {}", shown, subject);
 }
 
-void RedisConnection::reject(std::string_view subject, std::string_view reply) {
-  fail(reply.starts_with("-NOAUTH")
-           ? "it needs a password; put that in REDISCLI_AUTH"
-           : fmt::format("it answered '{}' for {}",
-                         reply.substr(0, std::min(reply.find('\r'), kRedisSourceShownBytes)),
-                         subject));
-}
-
-void RedisConnection::flush() {
-  for (std::string_view rest = output_; is_sound() && !rest.empty();) {
-    const ssize_t sent = send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
-    if (sent >= 0) {
-      rest.remove_prefix(static_cast<std::size_t>(sent));
-    } else if (errno != EINTR) {
-      fail_for(errno);
+void RedisConnection::send_some() {
+  while (is_sound() && send_error_.empty() && sent_bytes_ < output_.size()) {
+    const auto sent = socket_.write(std::string_view(output_).substr(sent_bytes_));
+    if (!sent) {
+      // Reading goes on, because a server may say why it closes the connection.
+      send_error_ = sent.error().text();
+    } else if (*sent == 0) {
+      return;
+    } else {
+      sent_bytes_ += *sent;
     }
   }
   output_.clear();
+  sent_bytes_ = 0;
 }
 
-void RedisConnection::fill() {
-  input_.resize(kRedisSourceReadBytes);
-  const ssize_t got = recv(socket_.get(), input_.data(), input_.size(), 0);
-  if (got == 0) {
-    fail("it closed the connection");
-  } else if (got < 0 && errno != EINTR) {
-    fail_for(errno);
+bool RedisConnection::has_input() {
+  if (is_sound() && taken_bytes_ == received_bytes_) {
+    const auto got = socket_.read(input_);
+    taken_bytes_ = 0;
+    received_bytes_ = got ? *got : 0;
+    if (!got) {
+      fail(got.error().text());
+    }
   }
-  input_.resize(static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
-  taken_bytes_ = 0;
+  return is_sound() && taken_bytes_ < received_bytes_;
+}
+
+void RedisConnection::await_input() {
+  for (send_some(); !has_input() && is_sound(); send_some()) {
+    if (!send_error_.empty()) {
+      fail(send_error_);
+    } else if (const auto waited = socket_.wait(!output_.empty()); !waited) {
+      fail(waited.error().text());
+    }
+  }
+}
+
+std::optional<std::string> RedisConnection::receive_at_most(std::size_t bytes_max) {
+  using State = resp::ReplyScanner::State;
+  std::string reply;
+  std::size_t size = 0;
+  for (resp::ReplyScanner scanner; is_sound();) {
+    if (taken_bytes_ == received_bytes_) {
+      await_input();
+      continue;
+    }
+    const auto rest = std::string_view(input_).substr(taken_bytes_, received_bytes_ - taken_bytes_);
+    const auto scan = scanner.scan(rest);
+    taken_bytes_ += scan.taken_bytes;
+    size += scan.taken_bytes;
+    if (size <= bytes_max) {
+      reply += rest.substr(0, scan.taken_bytes);
+    }
+    if (scan.state == State::Bad) {
+      fail("it does not speak Redis's protocol");
+    } else if (scan.state == State::End) {
+      return size <= bytes_max ? std::optional(std::move(reply)) : std::nullopt;
+    }
+  }
+  return std::string();
 }
 
 std::string RedisConnection::receive() {
-  using State = resp::ReplyScanner::State;
-  flush();
-  std::string reply;
-  for (resp::ReplyScanner scanner; is_sound();) {
-    if (taken_bytes_ == input_.size()) {
-      fill();
-      continue;
-    }
-    const auto scan = scanner.scan(std::string_view(input_).substr(taken_bytes_));
-    reply.append(input_, taken_bytes_, scan.taken_bytes);
-    taken_bytes_ += scan.taken_bytes;
-    if (scan.state == State::Bad) {
-      fail("it does not speak Redis's protocol");
-    } else if (reply.size() > kRedisReplyBytesMax) {
-      fail(
-          "it has a value above 2 GiB, which this command cannot read; `redis-cli --memkeys` finds "
-          "it");
-    } else if (scan.state == State::End) {
-      return reply;
-    }
+  std::optional<std::string> reply = receive_at_most(kRedisReplyBytesMax);
+  if (!reply) {
+    fail("it has sent a reply above 2 GiB");
+    return {};
   }
-  return {};
+  return std::move(*reply);
 }
 
 std::string RedisConnection::call(std::initializer_list<std::string_view> words) {

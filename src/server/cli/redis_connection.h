@@ -1,68 +1,67 @@
-// RedisConnection: a blocking RESP2 connection, for commands that ask a server before they act.
+// RedisConnection: a blocking connection to a Redis server, for commands that have no event loop.
+//
+// It reads while it sends, so a long pipeline cannot deadlock with a server that stops reading.
 //
 // Errors:  After a failure the connection sends nothing, each reply is empty, and error() has the
 //          first cause. No text contains the password.
 // Threads: one.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "core/base/clock.h"
-#include "core/base/fd.h"
-#include "core/base/result.h"
+#include "server/cli/client_socket.h"
+#include "server/cli/redis_url.h"
 
 namespace kvferry::cli {
 
-/// The server may be silent for this long.
-inline constexpr base::Seconds kRedisSourceTimeout{30};
+inline constexpr std::size_t kRedisReplyBytesMax = std::size_t{2} << 30;
 
-struct RedisUrl {
-  std::string host{};
-  std::uint16_t port = 6379;
-  std::string user{};
-  std::string password{};
-  std::optional<std::uint16_t> database{};
+struct RedisConnectionOptions {
+  SocketOptions socket{};
+  std::string password_variable = "REDISCLI_AUTH";  // Errors about the login name it.
 };
-
-/// Sets the user and password of `url` from "[USER:]PASSWORD". Returns false for a wrong escape.
-bool read_url_login(std::string_view login, RedisUrl& url);
-
-/// Parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]. The scheme may also be valkey.
-base::Result<RedisUrl> parse_redis_url(std::string_view text);
 
 class RedisConnection {
  public:
   /// Connects and logs in.
-  explicit RedisConnection(const RedisUrl& url, base::Seconds timeout = kRedisSourceTimeout);
+  RedisConnection(const RedisUrl& url, const RedisConnectionOptions& options);
 
   /// Does nothing if `url` has no login.
   void log_in(const RedisUrl& url);
 
-  /// Commands that are appended here are sent by the next receive().
+  /// Commands that are appended here are sent by the next send_some() or receive().
   std::string& output() noexcept { return output_; }
+  /// Sends as much as the socket takes without waiting.
+  void send_some();
   std::string receive();
+  /// Skips a reply above `bytes_max` in constant memory, and then returns nothing.
+  std::optional<std::string> receive_at_most(std::size_t bytes_max);
   std::string call(std::initializer_list<std::string_view> words);
+  /// Returns whether a reply or a push has begun to arrive. It does not wait.
+  bool has_input();
 
   void fail(std::string cause);
-  /// Fails because of the server's reply to `subject`.
-  void reject(std::string_view subject, std::string_view reply);
+  /// Says why `reply` is no answer to `subject`.
+  std::string rejection(std::string_view subject, std::string_view reply) const;
+  void reject(std::string_view subject, std::string_view reply) { fail(rejection(subject, reply)); }
   const std::string& error() const noexcept { return error_; }
   bool is_sound() const noexcept { return error_.empty(); }
 
  private:
-  void connect(const RedisUrl& url, base::Seconds silence_max);
-  void flush();
-  void fill();
-  void fail_for(int error_number);
+  void await_input();
 
-  base::Fd socket_;
+  ClientSocket socket_;
+  std::string password_variable_;
   std::string output_;
+  std::size_t sent_bytes_ = 0;  // Of `output_`.
   std::string input_;
-  std::size_t taken_bytes_ = 0;  // Of `input_`.
+  std::size_t received_bytes_ = 0;  // Of `input_`.
+  std::size_t taken_bytes_ = 0;     // Of those.
+  std::string send_error_;
   std::string error_;
 };
 

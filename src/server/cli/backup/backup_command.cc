@@ -48,8 +48,14 @@ std::string read_transfer_operands(const std::vector<std::string>& operands,
     return {};
   }
   auto url = parse_redis_url(operands[1]);
-  if (!request.is_restore || !url) {
-    return request.is_restore ? url.error().text() : "a backup can be written only to a file";
+  if (!request.is_restore) {
+    return "a backup can be written only to a file";
+  }
+  if (!url) {
+    return "a source that is no file " + url.error().text();
+  }
+  if (url->uses_tls) {
+    return "a restore does not use TLS; `kvferry copy` does";
   }
   if (const char* const password = std::getenv("REDISCLI_AUTH");
       password != nullptr && url->password.empty()) {

@@ -1,12 +1,12 @@
 // Copies the keys and function libraries of a running Redis or Valkey server to a backup file.
 //
-// It only reads, with SCAN, so each key is copied as it is at some moment of the copy.
+// It reads as `kvferry copy` does, so the file is no snapshot of a server that is being written.
 //
 // Threads: one.
 #pragma once
 
 #include "server/cli/backup/backup_file.h"
-#include "server/cli/redis_connection.h"
+#include "server/cli/redis_url.h"
 #include "server/cli/ring/terminal_text.h"
 
 namespace kvferry::cli {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "server/cli/backup/ring_client.h"
-#include "server/cli/redis_connection.h"
+#include "server/cli/redis_url.h"
 #include "server/cli/ring/terminal_text.h"
 
 namespace kvferry::cli {

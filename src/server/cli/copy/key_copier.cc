@@ -1,0 +1,118 @@
+#include "server/cli/copy/key_copier.h"
+
+#include <chrono>
+#include <optional>
+
+#include "core/protocol/resp/reply_cursor.h"
+#include "server/cli/backup/transfer_text.h"
+
+namespace kvferry::cli {
+
+void KeyCopier::copy(std::uint16_t database, std::span<const std::string> keys) {
+  if (keys.empty() || !is_sound()) {
+    return;
+  }
+  source_.select(database);
+  select_target(database);
+  std::vector<std::string> missing;
+  source_reader_.read(keys, [&](const ValuePiece& piece) {
+    if (piece.is_absent()) {
+      missing.emplace_back(piece.key);
+      return;
+    }
+    writer_.write(piece);
+    if (!piece.is_last) {
+      hooks_.on_piece();
+    }
+  });
+  remove(missing);
+}
+
+void KeyCopier::repair(std::uint16_t database, std::span<const std::string> keys,
+                       Differences& found) {
+  if (keys.empty() || !is_sound()) {
+    return;
+  }
+  source_.select(database);
+  const std::vector<ValueDigest> wanted = digests_of(source_reader_, keys);
+  drain();
+  select_target(database);
+  const std::vector<ValueDigest> present = digests_of(target_reader_, keys);
+  const std::int64_t now =
+      std::chrono::floor<base::Millis>(std::chrono::system_clock::now().time_since_epoch()).count();
+  // A server before Redis 7.0 reports only how long a key has left.
+  const bool has_exact_times = source_.has_expiry_times() && target_.has_expiry_times();
+  const base::Millis tolerance = has_exact_times ? base::Millis(0) : kCopyClockSkewMax;
+  std::vector<std::string> stale;
+  for (std::size_t i = 0; i < keys.size() && is_sound(); ++i) {
+    const Likeness likeness = compare_digests(wanted[i], present[i], now, tolerance);
+    if (likeness == Likeness::Different) {
+      found.add(key_text(database, keys[i]));
+      deleted_keys_ += wanted[i].expiry == convergence::kAbsent ? 1U : 0U;
+    }
+    if (likeness != Likeness::Equal) {
+      stale.push_back(keys[i]);
+    }
+  }
+  copy(database, stale);
+}
+
+void KeyCopier::prune(std::uint16_t database, std::span<const std::string> keys,
+                      Differences& found) {
+  if (!source_.try_select(database)) {
+    for (const std::string& key : keys) {
+      found.add(key_text(database, key));
+    }
+    select_target(database);
+    remove(keys);
+    deleted_keys_ += is_sound() ? keys.size() : 0;
+    return;
+  }
+  CommandBatch batch;
+  for (const std::string& key : keys) {
+    batch.add(key, {"EXISTS", key});
+  }
+  source_.exchange(batch);
+  std::vector<std::string> missing;
+  for (std::size_t i = 0; i < keys.size() && is_sound(); ++i) {
+    const std::optional<std::int64_t> count = resp::integer_of(batch.answer(i).reply);
+    if (!count) {
+      source_.reject_key(keys[i], batch.answer(i).reply);
+    } else if (*count == 0) {
+      missing.push_back(keys[i]);
+    }
+  }
+  repair(database, missing, found);
+}
+
+void KeyCopier::select_target(std::uint16_t database) {
+  const std::uint16_t number = target_.url().database.value_or(database);
+  if (number != target_.database()) {
+    drain();
+    target_.select(number);
+  }
+}
+
+std::vector<ValueDigest> KeyCopier::digests_of(ValueReader& reader,
+                                               std::span<const std::string> keys) {
+  std::vector<ValueDigest> digests(keys.size());
+  reader.read(keys, [&](const ValuePiece& piece) {
+    digests[piece.index].add(piece);
+    if (!piece.is_last) {
+      hooks_.on_piece();
+    }
+  });
+  return digests;
+}
+
+void KeyCopier::remove(std::span<const std::string> keys) {
+  if (keys.empty()) {
+    return;
+  }
+  hooks_.before_deleting();
+  for (std::size_t i = 0; i < keys.size() && is_sound(); ++i) {
+    writer_.write({.key = keys[i]});
+  }
+}
+
+}  // namespace kvferry::cli

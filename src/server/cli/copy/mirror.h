@@ -1,0 +1,92 @@
+// Mirror: the steps that bring a target closer to its source, and the checks that protect both.
+//
+// A pass scans the source and writes each key that differs. It then scans the target, and deletes
+// the keys that the source lacks. Between its pages it copies the keys that the ChangeFeed names.
+//
+// Errors:  A failed side ends each step early. After a temporary failure, connect() allows to go
+// on. Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <set>
+#include <string>
+
+#include "core/base/clock.h"
+#include "server/cli/copy/change_feed.h"
+#include "server/cli/copy/key_copier.h"
+#include "server/cli/copy/side.h"
+#include "server/cli/copy/survey.h"
+
+namespace kvferry::cli {
+
+struct PassProgress {
+  std::uint64_t keys = 0;           // Those of the source that the pass has visited.
+  std::uint64_t expected_keys = 0;  // Those that the source had when the pass began.
+  Differences differences{};
+  bool is_complete = false;
+};
+
+class Mirror {
+ public:
+  /// Runs after each page of a pass, which ends early if it returns false.
+  using OnPage = std::function<bool(const PassProgress&)>;
+
+  /// What a step does with a key that the feed has named.
+  enum class Changes : std::uint8_t { Copy, Compare };
+
+  Mirror(SideOptions source, SideOptions target);
+
+  /// Connects to both sides, and returns why the target must not be written, or an empty text.
+  std::string connect();
+  /// Returns why a copy must not begin with the target's present content, or an empty text.
+  std::string check_content(bool may_replace);
+
+  PassProgress run_pass(Changes changes, const OnPage& on_page);
+  /// Copies one batch of the keys that the feed has named.
+  void copy_changes();
+  /// Handles the keys that the source has named until now.
+  void finish_changes(Changes changes, Differences& found);
+
+  /// Whether something has happened since the last pass began that this pass or the feed may have
+  /// missed.
+  bool needs_pass() const noexcept { return needs_pass_; }
+  /// Whether the source's own counters prove that it has not changed since the last pass began.
+  bool is_source_unwritten() const;
+  bool have_equal_counts() const;
+
+  bool is_sound() const noexcept { return source_.is_sound() && target_.is_sound(); }
+  const Side& source() const noexcept { return source_; }
+  const Side& target() const noexcept { return target_; }
+  ChangeFeed& feed() noexcept { return feed_; }
+  bool is_source_replica() const;
+  std::uint64_t target_keys() const { return total_of(of_target_.keys); }
+  std::uint64_t libraries() const noexcept { return libraries_; }
+  std::uint64_t deleted_keys() const noexcept { return copier_.deleted_keys(); }
+
+ private:
+  void take_changes(Changes changes, Differences& found);
+  /// Surveys both sides, unless that has just been done.
+  void watch();
+  void survey();
+  void survey_source();
+  void survey_target();
+  void check_databases();
+  void copy_libraries(Differences& found);
+  bool end_page(Changes changes, PassProgress& progress, const OnPage& on_page);
+
+  Side source_;
+  Side target_;
+  ChangeFeed feed_{source_};
+  KeyCopier copier_;
+  Survey of_source_;  // These two are the last surveys that have succeeded.
+  Survey of_target_;
+  SurveyedServers source_at_pass_;
+  base::SteadyTime next_survey_{};
+  /// The source's databases that have had keys. A named key is looked up in each of them.
+  std::set<std::uint16_t> databases_;
+  std::uint64_t libraries_ = 0;
+  bool needs_pass_ = true;
+};
+
+}  // namespace kvferry::cli

@@ -1,0 +1,129 @@
+// Side: the source or the target of a copy. It is one server, one kvferry listener, or all
+// primaries of a Redis Cluster, and sends each command to the node that has its key.
+//
+// Errors:  A caller passes each reply that it cannot use to reject(), including the empty reply of
+//          a failed connection. The side keeps its first failure, and sends nothing until
+//          connect(). No text contains the password.
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/cli/copy/batch.h"
+#include "server/cli/redis_connection.h"
+
+namespace kvferry::cli {
+
+enum class SideFailure : std::uint8_t {
+  None,
+  Temporary,  // A new connection may succeed, as after a restart or a failover.
+  Permanent,
+};
+
+struct SideOptions {
+  RedisUrl url{};
+  RedisConnectionOptions connection{};
+  /// If false, a node that has only a share of the keys counts as a server of its own.
+  bool needs_all_keys = true;
+};
+
+/// Whether `reply` is an error that the same command would get again.
+bool is_permanent_error(std::string_view reply) noexcept;
+bool is_unknown_command(std::string_view reply) noexcept;
+
+class Side {
+ public:
+  explicit Side(SideOptions options) : options_(std::move(options)) {}
+
+  /// Replaces all connections, forgets the failure, and finds out what the side is.
+  void connect();
+  /// Fails temporarily if a cluster has other primaries than at connect(). Returns whether slots
+  /// have moved since the last call, so that a scan may have missed keys.
+  bool have_slots_moved();
+
+  const RedisUrl& url() const noexcept { return options_.url; }
+  /// Counts the calls of connect().
+  std::uint64_t generation() const noexcept { return generation_; }
+  bool is_kvferry() const noexcept { return is_kvferry_; }
+  bool is_cluster_node() const noexcept { return is_cluster_node_; }
+  bool has_expiry_times() const noexcept { return has_expiry_times_; }  // PEXPIRETIME exists.
+  bool has_field_expiry() const noexcept { return has_field_expiry_; }
+  /// Lists the databases of a kvferry listener, whose INFO does not count all its keys.
+  const std::vector<std::uint16_t>& databases() const noexcept { return databases_; }
+  std::size_t node_count() const noexcept { return nodes_.size(); }
+  std::string node_name(std::size_t node) const { return host_and_port(nodes_[node].url); }
+  /// Opens a further connection, which the caller owns.
+  RedisConnection open_connection(std::size_t node) const;
+
+  std::uint16_t database() const noexcept { return database_; }
+  /// Returns false if the side has no such database, or has failed.
+  bool try_select(std::uint16_t database);
+  /// A missing database is a failure.
+  void select(std::uint16_t database);
+
+  std::string call(std::size_t node, std::initializer_list<std::string_view> words) {
+    return call(node, std::span(words.begin(), words.size()));
+  }
+  std::string call(std::size_t node, std::span<const std::string_view> words);
+  /// Sends the commands without waiting. Nothing else may be sent until finish().
+  void start(CommandBatch& batch);
+  /// Receives the replies, and skips those that would take the batch above `bytes_max`. Returns the
+  /// size of the others.
+  std::size_t finish(CommandBatch& batch, std::size_t bytes_max = kRedisReplyBytesMax);
+  std::size_t exchange(CommandBatch& batch, std::size_t bytes_max = kRedisReplyBytesMax) {
+    start(batch);
+    return finish(batch, bytes_max);
+  }
+
+  void reject(std::string_view subject, std::string_view reply);
+  /// Rejects the reply to a command for `key` in the selected database.
+  void reject_key(std::string_view key, std::string_view reply);
+  void fail(SideFailure failure, std::string cause);
+  bool is_sound() const noexcept { return failure_ == SideFailure::None; }
+  SideFailure failure() const noexcept { return failure_; }
+  const std::string& error() const noexcept { return error_; }
+
+ private:
+  struct Address {
+    RedisUrl url;
+    std::string tls_name{};
+  };
+  struct Layout {
+    std::vector<Address> nodes{};
+    std::vector<std::uint16_t> owners{};  // The node of each slot. It is empty without a cluster.
+  };
+
+  std::string reach_any_node();
+  Layout read_layout();
+  void probe_commands();
+  void check_ring_mode();
+  void find_databases();
+  void follow_redirects(CommandBatch& batch, std::size_t index, std::size_t bytes_max);
+  void receive(CommandBatch::Answer& answer, std::size_t bytes_max);
+
+  SideOptions options_;
+  std::vector<Address> nodes_;
+  std::vector<RedisConnection> connections_;  // One for each node, but several for kvferry.
+  std::vector<std::uint16_t> owners_;
+  std::vector<Address> known_nodes_;  // They stand in for the URL's node if that is down.
+  std::vector<std::uint16_t> databases_;
+  std::uint64_t generation_ = 0;
+  std::uint16_t database_ = 0;
+  bool is_kvferry_ = false;
+  bool is_cluster_node_ = false;
+  bool has_expiry_times_ = false;
+  bool has_field_expiry_ = false;
+  bool has_moved_slot_ = false;
+  bool awaits_replies_ = false;
+  SideFailure failure_ = SideFailure::None;
+  std::string error_;
+};
+
+}  // namespace kvferry::cli

@@ -1,0 +1,182 @@
+#include "server/cli/copy/survey.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+#include "core/base/number_text.h"
+#include "core/protocol/resp/reply_cursor.h"
+#include "proxy/topology/reply_value.h"
+
+namespace kvferry::cli {
+namespace {
+
+/// Reads lines such as "db0:keys=5,expires=0".
+KeyCounts read_keyspace(std::string_view info) {
+  constexpr std::string_view kCount = "keys=";
+  KeyCounts counts;
+  while (!info.empty()) {
+    std::string_view line = topology::take_until(info, '\n');
+    const std::string_view name = topology::take_until(line, ':');
+    if (!name.starts_with("db") || !line.starts_with(kCount)) {
+      continue;
+    }
+    // A higher number counts as the highest, so that the key counts show those keys as missing.
+    const auto number = std::min<std::uint64_t>(base::leading_number(name.substr(2)), UINT16_MAX);
+    if (const std::uint64_t keys = base::leading_number(line.substr(kCount.size())); keys != 0) {
+      counts[static_cast<std::uint16_t>(number)] = keys;
+    }
+  }
+  return counts;
+}
+
+/// A server behind a pool can restart without any error for the pool's clients. A user without the
+/// right to ask the servers finds none.
+void add_backends(Side& side, SurveyedServers& servers) {
+  constexpr std::string_view kPrefix = "backend_";
+  const std::string reply = side.call(0, {"INFO", "backends"});
+  for (std::string_view rest = resp::bulk_of(reply).value_or(""); !rest.empty();) {
+    const std::string_view line = topology::take_until(rest, '\n');
+    const std::size_t end = line.find(":address=");
+    if (!line.starts_with(kPrefix) || end == std::string_view::npos ||
+        line.find(",state=up,role=master") == std::string_view::npos) {
+      continue;
+    }
+    const std::string_view name = line.substr(kPrefix.size(), end - kPrefix.size());
+    const std::string answer = side.call(0, {"KVFERRY", "BACKEND", name, "INFO"});
+    if (const auto info = resp::bulk_of(answer)) {
+      ServerFacts facts = read_server_facts(*info);
+      facts.is_backend = true;
+      servers.emplace(name, std::move(facts));
+    } else if (answer.empty()) {
+      side.reject("INFO", answer);
+    }
+  }
+  if (reply.empty()) {
+    side.reject("INFO", reply);
+  }
+}
+
+KeyCounts count_by_database(Side& side) {
+  const std::uint16_t selected = side.database();
+  KeyCounts counts;
+  for (const std::uint16_t database : side.databases()) {
+    side.select(database);
+    const std::string reply = side.call(0, {"DBSIZE"});
+    const std::int64_t keys = resp::integer_of(reply).value_or(-1);
+    if (keys < 0) {
+      side.reject("DBSIZE", reply);
+    } else if (keys > 0) {
+      counts[database] = static_cast<std::uint64_t>(keys);
+    }
+  }
+  side.select(selected);
+  return counts;
+}
+
+bool still_runs(const SurveyedServers::value_type& server, const SurveyedServers& now) {
+  const auto found = now.find(server.first);
+  return found != now.end() && found->second.run == server.second.run;
+}
+
+}  // namespace
+
+std::uint64_t total_of(const KeyCounts& counts) {
+  std::uint64_t total = 0;
+  for (const auto& [database, keys] : counts) {
+    total += keys;
+  }
+  return total;
+}
+
+ServerFacts read_server_facts(std::string_view info) {
+  const auto field = [&](std::string_view name) { return resp::info_field(info, name); };
+  ServerFacts facts{.run = std::string(field("run_id")),
+                    .history = std::string(field("master_replid")),
+                    .keys = read_keyspace(info),
+                    .evictions = base::leading_number(field("evicted_keys")),
+                    .is_replica = field("role") == "slave"};
+  if (const std::string_view changes = field("rdb_changes_since_last_save"); !changes.empty()) {
+    facts.writes = fmt::format("{} {} {} {}", changes, field("rdb_last_save_time"),
+                               field("rdb_saves"), facts.evictions);
+  }
+  return facts;
+}
+
+SurveyedServers survey_servers(Side& side) {
+  SurveyedServers servers;
+  for (std::size_t node = 0; node < side.node_count(); ++node) {
+    const std::string reply = side.call(node, {"INFO"});
+    if (!reply.starts_with('$')) {
+      side.reject("INFO", reply);
+    }
+    ServerFacts facts = read_server_facts(resp::bulk_of(reply).value_or(""));
+    if (facts.run.empty()) {
+      // kvferry has no run id, but it cannot restart without closing the connection.
+      facts.run = fmt::format("{} {}", side.node_name(node), side.generation());
+    }
+    servers.emplace(side.node_name(node), std::move(facts));
+  }
+  if (side.is_kvferry()) {
+    add_backends(side, servers);
+  }
+  return servers;
+}
+
+Survey survey_side(Side& side) {
+  Survey survey{.servers = survey_servers(side)};
+  if (side.is_kvferry()) {
+    survey.keys = count_by_database(side);
+    // Otherwise a count from after a restart could pass for that of the server before it.
+    if (has_restarted(survey.servers, survey_servers(side))) {
+      side.fail(SideFailure::Temporary, "one of its servers has just restarted or failed");
+    }
+    return survey;
+  }
+  for (const auto& [name, facts] : survey.servers) {
+    for (const auto& [database, keys] : facts.keys) {
+      if (side.url().database.value_or(database) == database) {
+        survey.keys[database] += keys;
+      }
+    }
+  }
+  return survey;
+}
+
+bool has_restarted(const SurveyedServers& before, const SurveyedServers& now) {
+  return !std::ranges::all_of(before, [&](const auto& server) { return still_runs(server, now); });
+}
+
+/// The count of the whole side decides, because a replica or the other nodes of a ring may still
+/// have the keys of a server that has come back empty.
+bool has_lost_keys_in_restart(const Survey& before, const Survey& now) {
+  std::uint64_t held = 0;
+  for (const auto& server : before.servers) {
+    held += still_runs(server, now.servers) ? 0 : total_of(server.second.keys);
+  }
+  const std::uint64_t total = total_of(before.keys);
+  const std::uint64_t lost = total - std::min(total, total_of(now.keys));
+  return held != 0 && lost > std::min(held, total) / 2;
+}
+
+bool is_unwritten(const Side& side, const SurveyedServers& before, const SurveyedServers& now) {
+  return !side.is_kvferry() && before.size() == now.size() &&
+         std::ranges::all_of(before, [&](const auto& server) {
+           const std::string& writes = server.second.writes;
+           return !writes.empty() && still_runs(server, now) &&
+                  now.at(server.first).writes == writes;
+         });
+}
+
+std::uint64_t evictions_between(const SurveyedServers& before, const SurveyedServers& now) {
+  std::uint64_t evictions = 0;
+  for (const auto& server : before) {
+    if (!server.second.is_backend && still_runs(server, now)) {
+      const std::uint64_t count = now.at(server.first).evictions;
+      evictions += count - std::min(count, server.second.evictions);
+    }
+  }
+  return evictions;
+}
+
+}  // namespace kvferry::cli

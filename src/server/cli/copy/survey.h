@@ -1,0 +1,55 @@
+// Survey: what the servers of a side report about themselves, and how many keys the side has.
+//
+// Errors:  The functions fail the side, and their result is then meaningless.
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "server/cli/copy/side.h"
+
+namespace kvferry::cli {
+
+/// The number of keys in each database that has some.
+using KeyCounts = std::map<std::uint16_t, std::uint64_t>;
+
+std::uint64_t total_of(const KeyCounts& counts);
+
+struct ServerFacts {
+  std::string run{};      // It changes with each restart.
+  std::string history{};  // The replication id, which a primary shares with its replicas.
+  std::string writes{};   // It changes with each write, but also with each snapshot.
+  KeyCounts keys{};
+  std::uint64_t evictions = 0;
+  bool is_replica = false;
+  /// The server is behind a kvferry process, where it may belong to the pool of another listener.
+  bool is_backend = false;
+};
+
+/// Reads the text of INFO. It accepts any bytes.
+ServerFacts read_server_facts(std::string_view info);
+
+/// The servers by their names.
+using SurveyedServers = std::map<std::string, ServerFacts>;
+
+struct Survey {
+  SurveyedServers servers{};
+  KeyCounts keys{};  // Only the URL's database, if it names one.
+};
+
+SurveyedServers survey_servers(Side& side);
+/// Leaves the same database selected.
+Survey survey_side(Side& side);
+
+/// Whether a server of `before` has restarted or is gone.
+bool has_restarted(const SurveyedServers& before, const SurveyedServers& now);
+/// Whether the side has lost more than half of the keys that its restarted servers had.
+bool has_lost_keys_in_restart(const Survey& before, const Survey& now);
+/// Whether the servers' counters prove that nothing was written. kvferry has no such counter.
+bool is_unwritten(const Side& side, const SurveyedServers& before, const SurveyedServers& now);
+std::uint64_t evictions_between(const SurveyedServers& before, const SurveyedServers& now);
+
+}  // namespace kvferry::cli

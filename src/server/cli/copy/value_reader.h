@@ -1,0 +1,64 @@
+// ValueReader: reads the values and expiry times of keys, in a form that depends neither on the
+// server's version nor on its encodings. It sends no write.
+//
+// Small values are read together, in one pipeline for the types and one for the content. Every read
+// asks for a bounded part, and a value that does not end there goes to the LargeValueReader.
+//
+// Errors:  After the side has failed, the sink receives nothing more. A failed read therefore never
+//          looks like an absent key.
+// Threads: one.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/cli/copy/side.h"
+#include "server/cli/copy/value_piece.h"
+
+namespace kvferry::cli {
+
+enum class StreamForm : std::uint8_t { Parts, Dump };
+
+class ValueReader {
+ public:
+  explicit ValueReader(Side& side, StreamForm streams = StreamForm::Parts)
+      : side_(side), streams_(streams) {}
+
+  /// Passes each key of the selected database to `sink`, in any order, also if it is absent.
+  void read(std::span<const std::string> keys, const PieceSink& sink);
+
+ private:
+  static constexpr std::size_t kWidthMin = 16;
+
+  struct Reading {
+    enum class State : std::uint8_t {
+      Typed,     // The type is known.
+      Whole,     // `piece` has the value, or says that the key is absent.
+      Large,     // Only the expiry time is known.
+      Replaced,  // The key has changed between two commands.
+    };
+
+    State state = State::Typed;
+    ValuePiece piece{};
+    bool is_stream = false;
+    StreamPart stream{};
+    std::string fields{};  // The bytes of an ExpiringHash.
+  };
+
+  void read_round(std::span<Reading> readings, const PieceSink& sink);
+  void read_types(std::span<Reading> readings);
+  void read_contents(std::span<Reading> readings, CommandBatch& batch);
+  void take_content(Reading& reading, const CommandBatch::Answer& content, std::string_view expiry);
+  void read_field_expiry(std::span<Reading> readings);
+
+  Side& side_;
+  StreamForm streams_;
+  /// The keys of one pipeline. It follows the size of the values, because a server buffers all
+  /// replies of a pipeline.
+  std::size_t width_ = kWidthMin;
+};
+
+}  // namespace kvferry::cli

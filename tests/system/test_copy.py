@@ -1,0 +1,344 @@
+"""`kvferry copy` without --follow: what it copies, and what it refuses, as docs/moving.md says."""
+
+import itertools
+import sys
+from pathlib import Path
+
+import pytest
+
+from support import certificates
+from support.copy_sides import Relay, Sides
+from support.copying import (ALL_TYPES, FAR, FOLLOWS, LIBRARY, Copying, assert_same, connect, contents, copy, every_type, send,
+                             strings, url)
+from support.kvferry import run, store
+from support.ports import free_port
+from support.process import wait_for
+from support.redis_cluster import RedisCluster, slot_of
+from support.ring import Ring
+from support.ring_backup import succeeds
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tools"))
+from check_docs import document_block  # noqa: E402
+
+SERVERS = ["reference", "redis8", "valkey9"]
+SCAN = b"\r\nSCAN\r\n"
+
+
+def slow(*values):
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
+@pytest.fixture(name="sides")
+def sides_fixture(tmp_path, io):
+    with Sides(tmp_path, io) as sides:
+        yield sides
+
+
+def changes_of(server) -> bytes:
+    return next(line for line in send(server, ("INFO",))[0].split() if line.startswith(b"rdb_changes_since_last_save"))
+
+
+@pytest.mark.parametrize("old, new", [pair if pair in zip(SERVERS, SERVERS[1:] + SERVERS[:1]) else slow(*pair)
+                                      for pair in itertools.product(SERVERS, SERVERS)])
+def test_all_types_databases_and_libraries_move_between_server_versions(sides, old, new):
+    source, target = sides.server(kind=old), sides.server(kind=new)
+    send(source, *ALL_TYPES, ("FUNCTION", "LOAD", LIBRARY), ("SELECT", 9), *strings(5))
+    expected, changes = contents(source, databases=(0, 9)), changes_of(source)
+    output = copy(source, target)
+    assert output.endswith("copy: copied %d keys and 1 function library\n" % len(expected)) and "%, " in output
+    assert_same(expected, contents(target, databases=(0, 9)))
+    assert changes_of(source) == changes
+    delivery_times = [send(side, ("XINFO", "STREAM", "stream:3", "FULL"))[0][-1][2] for side in (source, target)]
+    assert len({str(group[group.index(b"pending") + 1]) for group in delivery_times}) == 1
+    # The servers encode these values differently, and a second run must still find nothing to write.
+    changes = changes_of(target)
+    copy(source, target, "--replace")
+    assert changes_of(target) == changes and send(target, ("FCALL", "answer", 0)) == [42]
+
+
+@pytest.mark.parametrize("kind", ["redis-ring", "pool", slow("wide-ring")])
+def test_all_types_move_into_kvferry_and_out_again(sides, kind):
+    source, middle, target = sides.server(), sides.start(kind), sides.server()
+    send(source, *ALL_TYPES, ("FUNCTION", "LOAD", LIBRARY), ("SELECT", 14), *strings(5))
+    copy(source, middle)
+    assert "1 function library" in copy(middle, target)
+    for side in (middle, target):
+        assert_same(contents(source, databases=(0, 14)), contents(side, databases=(0, 14)))
+
+
+@pytest.mark.parametrize("kind", ["cache", "durable", slow("durable-redis-ring"), slow("embedded-redis-ring")])
+def test_strings_move_into_a_store_and_out_again_and_all_else_is_named(sides, kind):
+    source, middle, target = sides.server(), sides.start(kind), sides.server()
+    send(source, *strings(2500), ("SET", "long", "v" * 300_000))
+    copy(source, middle)
+    copy(middle, target)
+    for side in (middle, target):
+        assert_same(contents(source), contents(side))
+    huge = "v" * (34_000_000 if "durable" in kind else 2_000_000)
+    for commands, words in [([("SADD", "odd\x1b", "private")], [r"'odd\x1b'", "only strings"]),
+                            ([("SET", "big", huge)], ["'big'"]), ([("SET", "k" * 251, 1)], ["'kkkk"]),
+                            ([("SELECT", 3), ("SET", "a", 1)], ["no database 3"]),
+                            ([("FUNCTION", "LOAD", LIBRARY)], ["library 'shop'"])]:
+        send(source, ("FLUSHALL",), ("SET", "fine", 1), *commands)
+        error = copy(source, middle, "--replace", status=1)
+        assert all(word in error for word in words) and "private" not in error, error
+
+
+@pytest.mark.parametrize("old, new", [("redis8", "valkey9"), slow("valkey9", "redis8")])
+def test_expiring_fields_move_and_need_a_target_that_has_them(sides, old, new):
+    source, target = sides.server(kind=old), sides.server(kind=new)
+    send(source, *every_type(3), *every_type(1100), ("HPEXPIREAT", "hash:3", FAR, "FIELDS", 1, "f1"),
+         ("HPEXPIREAT", "hash:1100", FAR + 1, "FIELDS", 2, "f7", "f999"))
+    copy(source, target)
+    assert contents(target)[0, b"hash:1100"][2][b"f999"] == (b"999", FAR + 1)
+    send(target, ("HPERSIST", "hash:3", "FIELDS", 1, "f1"))
+    copy(source, target, "--replace")
+    assert_same(contents(source), contents(target))
+    assert "for the key 'hash:" in copy(source, sides.server(), status=1)
+
+
+def test_the_newest_types_move_only_to_a_server_that_knows_them(tmp_path, sides):
+    source, target, earlier = sides.server(kind="redis8"), sides.server(kind="redis8"), sides.server()
+    send(source, *every_type(3), ("XNACK", "stream:3", "workers", "FAIL", "IDS", 1, "5-1"))
+    copy(source, target)
+    assert_same(contents(source), contents(target))
+    assert "'XNACK'" in copy(source, earlier, status=1)
+    send(source, ("FLUSHALL",), ("ARSET", "array", 9, "x"), *(("VADD", "vectors", "VALUES", 2, n, 1, n) for n in range(50)))
+    with Copying(tmp_path, source, target, "--follow", "--replace") as copying:
+        copying.wait_output(FOLLOWS).finish()
+    assert send(target, ("ARGET", "array", 9), ("VCARD", "vectors")) == [b"x", 50]
+    error = copy(source, earlier, "--replace", status=1)
+    assert "'array'" in error or "'vectors'" in error
+
+
+def test_large_elements_and_strings_move_in_pieces_also_for_a_restore(sides):
+    source, target, ring = sides.server(), sides.server(), sides.ring(racks={"dc/a": 1})
+    send(source, ("SET", "string", bytes(range(251)) * 36_000), ("SET", "exact", b"x" * (4 << 20)),
+         ("RPUSH", "list", *(b"%07d" % number * 20_000 for number in range(40)), b"y" * 5_000_000), *every_type(1100),
+         *(("SET", "medium%d" % number, b"%05d" % number * 12_000) for number in range(200)))
+    copy(source, target)
+    assert "warning" not in succeeds("restore", ring.nodes[0], url(source))
+    expected = contents(source)
+    for side in (target, ring):
+        assert_same(expected, contents(side))
+    send(target, ("SETRANGE", "string", 9_000_000, "!"), ("LSET", "list", 39, ""))
+    copy(source, target, "--replace")
+    assert_same(expected, contents(target))
+
+
+def test_a_cluster_is_copied_through_any_node_while_a_slot_migrates(tmp_path, sides):
+    source, target = sides.server(), sides.server()
+    send(source, *every_type(3), *every_type(300), *strings(300), *strings(20, "{moving}"), ("FUNCTION", "LOAD", LIBRARY))
+    expected = contents(source)
+    cluster = sides.enter_context(RedisCluster(tmp_path, empty=1))
+    migration = cluster.begin_migration(slot_of("{moving}"), cluster.empty_primaries[0])
+    copy(source, cluster.nodes[1])
+    assert [node.value("FCALL", "answer", 0) for node in cluster.primaries] == [42] * 3
+    assert migration.target.value("DBSIZE") == 20
+    assert "same data" in copy(cluster.nodes[0], cluster.nodes[2], "--replace", status=1)
+    with Copying(tmp_path, cluster.nodes[2], target, "--follow") as copying:
+        copying.wait_output(FOLLOWS)
+        assert_same(expected, contents(target))
+        migration.finish()
+        for key in ("{moving}1", "key:1", "key:2"):
+            cluster.owner_of(key).run("SET", key, "new")
+            copying.wait(lambda name=key: send(target, ("GET", name)) == [b"new"], "the change has arrived")
+        copying.finish()
+    assert_same(contents(*cluster.nodes), contents(target))
+
+
+def test_a_target_with_keys_needs_replace_which_deletes_what_only_it_has(sides):
+    source, target = sides.server(), sides.server()
+    send(source, *every_type(3))
+    send(target, ("FUNCTION", "LOAD", LIBRARY))
+    assert "library 'shop'" in copy(source, target, status=1)
+    send(target, *every_type(3), ("SET", "list:3", "other type"), ("PERSIST", "set:3"), ("XACK", "stream:3", "audit", "1-1"),
+         ("XGROUP", "DELCONSUMER", "stream:3", "workers", "idle"), ("SET", "extra", 1), ("SELECT", 5), ("SET", "far", 1))
+    before = contents(target, databases=(0, 5))
+    assert "has 10 keys; add --replace" in copy(source, target, status=1)
+    assert "the source is empty" in copy(sides.server(), target, "--replace", status=1)
+    assert contents(target, databases=(0, 5)) == before
+    assert "deleted 2 keys" in copy(source, target, "--replace")
+    assert_same(contents(source), contents(target, databases=(0, 5)))
+    assert send(target, ("FUNCTION", "LIST")) == [[]]
+
+
+def test_replace_empties_a_database_that_the_source_does_not_have(sides):
+    source, target = sides.start("cache"), sides.server()
+    send(source, *strings(3))
+    send(target, ("SELECT", 5), *strings(3))
+    copy(source, target, "--replace")
+    assert_same(contents(source), contents(target, databases=(0, 5)))
+
+
+def test_a_url_with_a_database_limits_the_copy_to_it(sides):
+    source, target = sides.server(), sides.server()
+    send(source, ("SET", "zero", 0), ("SELECT", 2), ("SET", "two", 2))
+    send(target, ("SET", "own", 1), ("FUNCTION", "LOAD", LIBRARY))
+    copy(url(source, database="/2"), target)
+    copy(url(source, database="/2"), url(target, database="/7"), "--replace")
+    assert set(contents(target, databases=(0, 2, 7))) == {(0, b"own"), (2, b"two"), (7, b"two")}
+    assert send(target, ("FCALL", "answer", 0)) == [42]
+    cache, small = sides.start("cache"), sides.pool(sides.server("--databases", 3), sides.server())
+    assert "copied 1 key\n" in copy(url(source, database="/2"), url(cache, database="/0"))
+    assert "copied 2 keys\n" in copy(source, small)
+
+
+def test_the_same_data_is_recognised_under_two_addresses(sides):
+    primary, other, ring = sides.server("--repl-diskless-sync-delay", 0), sides.server(), sides.ring("durable-redis")
+    replica = sides.server("--replicaof", "127.0.0.1", primary.port, "--replica-read-only", "no")
+    pool, redis_ring = sides.pool(primary, other), sides.ring(racks={"dc/a": 1, "dc/b": 1})
+    for side in (primary, ring, redis_ring):
+        send(side, ("SET", "key", 1))
+    wait_for(lambda: b"master_link_status:up" in send(replica, ("INFO",))[0], 60, "the replica has its primary's keys")
+    changes = changes_of(primary)
+    for one, two in [(primary, url(primary).replace("127.0.0.1", "localhost")), (primary, replica), (primary, pool),
+                     (url(primary, database="/0"), url(primary, database="/1")), (pool, sides.pool(primary)), (other, pool),
+                     (ring, ring.nodes[1].client_port), (redis_ring, redis_ring.nodes[1].client_port),
+                     (redis_ring, redis_ring.nodes[1].store)]:
+        for source, target in ((one, two), (two, one)):
+            assert "same data" in copy(source, target, "--replace", status=1)
+    assert "same data" in copy(replica, pool, "--replace", status=1)
+    assert "is a replica" in copy(ring, replica, "--replace", status=1)
+    assert changes_of(primary) == changes
+    assert "warning: the source is a replica" in copy(replica, sides.server())
+
+
+@pytest.mark.parametrize("kind, change", [("reference", ("SET", "key:0", "late")), ("cache", ("DEL", "key:0")),
+                                          ("reference", ("XACK", "stream:3", "audit", "1-1"))])
+def test_a_source_that_changes_meanwhile_is_reported(sides, kind, change):
+    source, target = sides.start(kind), sides.server()
+    send(source, *strings(5), *(every_type(3) if kind == "reference" else ()))
+    # The copy reads these few keys together, before its first write.
+    relay = sides.relay(target, b"\r\nSET\r\n", lambda: send(source, change))
+    assert "the source has changed meanwhile: the key '%s' differed" % change[1] in copy(source, relay, status=4)
+    copy(source, target, "--replace")
+    assert_same(contents(source), contents(target))
+
+
+def test_a_ring_without_convergence_is_refused_because_it_lists_only_one_nodes_keys(tmp_path, io, sides):
+    ring = sides.enter_context(Ring(tmp_path, io, {"dc/a": 2}))
+    ring.wait_connected()
+    assert "without convergence" in copy(ring.nodes[0].client_port, sides.server(), status=1)
+
+
+def test_a_restore_takes_a_huge_hash_of_a_newer_server(sides):
+    source, ring = sides.server(kind="redis8"), sides.ring(racks={"dc/a": 1})
+    send(source, *(("HSET", "hash", number, "v" * 1000) for number in range(3000)))
+    assert "wrote 1 key" in succeeds("restore", ring.nodes[0], url(source))
+    assert_same(contents(source), contents(ring))
+
+
+def test_a_restore_warns_of_a_server_that_is_written_meanwhile(sides):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
+    send(source, *strings(5))
+    relay = sides.relay(source, b"\r\nTYPE\r\n", lambda: send(source, ("SET", "late", 1)))
+    assert "warning: the server was written" in succeeds("restore", ring.nodes[0], url(relay))
+
+
+@pytest.mark.parametrize("is_pooled", [False, True])
+def test_a_target_that_evicts_never_ends_in_success(sides, is_pooled):
+    source, server = sides.server(), sides.server("--maxmemory", "4mb", "--maxmemory-policy", "allkeys-random")
+    send(source, *(("SET", number, "v" * 10_000) for number in range(600)))
+    if is_pooled:
+        assert "the target has changed" in copy(source, sides.pool(server), status=4)
+    else:
+        assert "has evicted" in copy(source, server, status=1)
+
+
+def test_a_value_above_the_targets_protocol_limit_is_named(sides):
+    source, target = sides.server(), sides.server("--proto-max-bulk-len", "1mb")
+    send(source, ("SET", "big", "v" * 3_000_000))
+    assert "for the key 'big'" in copy(source, target, status=1)
+
+
+def test_a_target_that_restarts_empty_during_the_copy_is_filled_again(sides):
+    source, target = sides.server(), sides.server()
+    send(source, *strings(12_000))
+    scans = itertools.count(1)
+    assert "trying again" in copy(sides.relay(source, SCAN, lambda: next(scans) == 11 and target.restart(), 11), target)
+    assert_same(contents(source), contents(target))
+
+
+def test_a_side_that_keeps_failing_ends_the_copy(sides):
+    source = sides.server()
+    send(source, *strings(3))
+    assert "closed the connection" in copy(sides.relay(source, SCAN, lambda: Relay.CUT, 11), sides.server(), status=1)
+
+
+@pytest.mark.slow
+def test_a_side_that_stays_away_ends_the_copy(sides):
+    source, target = sides.server(), sides.server()
+    send(source, *strings(3))
+    assert "cannot write to the target" in copy(sides.relay(source, SCAN, target.kill), target, status=1)
+
+
+def test_an_interrupted_copy_fails_and_continues_with_replace(tmp_path, sides):
+    source, target = sides.server(), sides.server()
+    send(source, *strings(12_000))
+    scans, started = itertools.count(1), []
+
+    def interrupt():
+        if next(scans) == 11:
+            wait_for(lambda: started, 60, "the test knows the process")[0].interrupt()
+            started[0].end(1)
+
+    with Copying(tmp_path, sides.relay(source, SCAN, interrupt, 11), target) as copying:
+        started.append(copying)
+        assert "aborted" in copying.end(1)
+    assert 0 < send(target, ("DBSIZE",))[0] < 12_000
+    copy(source, target, "--replace")
+    assert_same(contents(source), contents(target))
+
+
+def test_passwords_come_from_the_url_or_a_variable_and_are_never_shown(tmp_path, sides, monkeypatch):
+    source, target = sides.server(), sides.server()
+    rules = document_block(ROOT / "docs/moving.md", "moving-user").split()
+    send(source, *every_type(3), *every_type(300), ("ACL", "SETUSER", "reader", "on", ">s3cr@t", *rules))
+    with connect(source) as old, connect(target) as new:
+        assert old.value("CONFIG", "SET", "requirepass", "s3cr-old") == new.value("CONFIG", "SET", "requirepass", "s3cr-new")
+        reader = url(source, "reader:s3cr%40t")
+        outputs = [copy(source, target, status=1), copy(reader, url(target, ":s3cr-bad"), status=1),
+                   copy(reader, url(free_port(), ":s3cr"), status=1), copy(reader, "redis://:s3cr%@a", status=2),
+                   copy(reader, "redis://me:s3cr", status=2), copy(reader, target, "--to=" + reader, status=2)]
+        assert "KVFERRY_SOURCE_PASSWORD" in outputs[0] and "login was refused" in outputs[1]
+        monkeypatch.setenv("KVFERRY_TARGET_PASSWORD", "s3cr-new")
+        with Copying(tmp_path, reader, target, "--follow") as copying:
+            outputs.append(copying.wait_output(FOLLOWS).finish())
+        assert "does not report" not in outputs[-1] and "s3cr" not in "".join(outputs) and new.value("DBSIZE") == 16
+    monkeypatch.delenv("KVFERRY_TARGET_PASSWORD")
+    pool = sides.start("pool")
+    copy(reader, pool)
+    copy(reader, pool, "--replace")
+
+
+def test_tls_verifies_the_certificate_and_can_present_one(tmp_path, sides):
+    authority, stranger = certificates.Authority(tmp_path / "ca"), certificates.Authority(tmp_path / "stranger")
+    own, client = authority.issue("server", names="DNS:localhost"), authority.issue("client")
+    port, store_port, target = free_port(), free_port(), sides.server()
+    source = sides.server("--tls-port", port, "--tls-cert-file", own.cert, "--tls-key-file", own.key,
+                          "--tls-ca-cert-file", authority.cert)
+    send(source, *strings(2000), ("SET", "long", "v" * 900_000))
+    sides.kvferry(certificates.listener(own, store(), store_port))
+    secure, middle = "rediss://localhost:%d" % port, "rediss://localhost:%d" % store_port
+    identity = ("--source-cert", client.cert, "--source-key", client.key)
+    assert "not trusted" in copy(secure, target, *identity, status=1)
+    assert "not trusted" in copy(secure, target, *identity, "--source-cacert", stranger.cert, status=1)
+    assert "mismatch" in copy("rediss://127.0.0.1:%d" % port, target, *identity, "--source-cacert", authority.cert, status=1)
+    assert "cannot read the source" in copy(secure, target, "--source-cacert", authority.cert, status=1)
+    copy(secure, middle, *identity, "--source-cacert", authority.cert, "--target-cacert", authority.cert)
+    copy(middle, target, "--source-cacert", authority.cert)
+    assert_same(contents(source), contents(target))
+
+
+def test_mistakes_in_the_command_line_are_explained(tmp_path):
+    nobody = url(free_port())
+    for arguments, words in [([nobody], "URL of the source"), (["127.0.0.1:1", nobody], "the source must begin with redis://"),
+                             ([nobody, nobody + "/1"], "only the target names a database"),
+                             ([nobody, nobody, "--target-cacert", "ca.crt"], "no effect"),
+                             ([nobody, nobody, "--source-key", "a.key"], "needs --source-cert"),
+                             (["rediss://127.0.0.1:1", nobody, "--source-cacert", tmp_path / "none"], "TLS files of the source")]:
+        done = run("copy", *arguments)
+        assert done.returncode == 2 and words in done.stderr.splitlines()[0], done.stderr
+    assert "--follow" in run("help", "copy").stdout and "copy SOURCE TARGET" in run("--help").stdout
