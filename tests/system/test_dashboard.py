@@ -15,8 +15,8 @@ MARKUP_KEYS = ["<script>alert(1)</script>", "<img/src=x/onerror=alert(1)>"]
 
 
 def seconds_of(text: str) -> float:
-    number, unit = text.split()
-    return float(number) * {"s": 1, "min": 60}[unit]
+    words = text.split()
+    return sum(float(number) * {"s": 1, "min": 60}[unit] for number, unit in zip(words[::2], words[1::2]))
 
 
 def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, memcached, wire):

@@ -25,7 +25,10 @@ Flow Session::on_reply(Call& call, const ReplyPart& part) {
       stats.forward_errors.add(1);
     }
     net::Loop& loop = service_.context_.loop;
-    stats.latencies.record(call.command, loop.now() - call.origin.started);
+    // Requests that reach no server fail at once, and would make an outage look like a speed-up.
+    if (!part.failure || part.failure.may_have_run) {
+      stats.latencies.record(call.command, loop.now() - call.origin.started);
+    }
     if (loop.now() == call.origin.started && !part.failure) {
       loop.batcher().note_immediate_reply();
     }

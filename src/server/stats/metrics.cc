@@ -198,6 +198,20 @@ MetricValue redis_errors(const Listener& listener) {
   return parts_of(counts);
 }
 
+/// A ring's listener counts the hits and misses of its Redis clients, because the leader's store
+/// runs their reads. It reports them from its first read on.
+template <base::Counter front::RespStats::* Count>
+MetricValue ring_lookups(const Listener& listener) {
+  std::uint64_t count = 0;
+  std::uint64_t lookups = 0;
+  for (const StatsRegistry::ServiceEntry& entry : listener.workers) {
+    const front::RespStats& stats = entry.stats->resp;
+    count += (stats.*Count).get();
+    lookups += stats.hits.get() + stats.misses.get();
+  }
+  return lookups == 0 ? MetricValue() : count;
+}
+
 constexpr auto kListenerMetrics = metric_table<Listener>(
     {.section = "Listeners", .key = "listeners", .labels = "listener"},
     {
@@ -222,7 +236,8 @@ constexpr auto kListenerMetrics = metric_table<Listener>(
          "Requests; Redis commands appear as `redis:get`, `redis:client|list` or `redis:unknown`",
          "command"},
         {by_command<command_latency>, "", "kvferry_request_duration_seconds",
-         "Time from parsing to the queued reply", "command"},
+         "Time from parsing to the queued reply, except for requests that failed without running",
+         "command"},
         {request_errors, "errors", "kvferry_request_errors_total",
          "Error replies, including `login` (wrong password), `late_login` (login timeout) and "
          "`denied` (permissions)",
@@ -230,6 +245,8 @@ constexpr auto kListenerMetrics = metric_table<Listener>(
         {redis_errors, "redis_errors", "kvferry_redis_errors_total",
          "Redis errors by prefix, such as `WRONGTYPE`", "code"},
         {latency_buckets, "latency_buckets_us"},
+        {ring_lookups<&front::RespStats::hits>, "hits"},
+        {ring_lookups<&front::RespStats::misses>, "misses"},
         {summed<&ServiceStats::connections_ended>, "connections_ended", kUnpublished},
         {summed<&ServiceStats::connections_aborted>, "connections_aborted", kUnpublished},
         {summed<&ServiceStats::forward_errors>, "forward_errors", kUnpublished},

@@ -269,7 +269,10 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     }
     RespCommandStats& counts = stats().resp.of(call.redis_command);
     const base::Nanos taken = loop().now() - call.origin.started;
-    counts.latency.record(taken);
+    // Requests that reach no server fail at once, and would make an outage look like a speed-up.
+    if (!part.failure || part.failure.may_have_run) {
+      counts.latency.record(taken);
+    }
     if (taken == base::Nanos(0) && !part.failure) {
       loop().batcher().note_immediate_reply();
     }
@@ -281,7 +284,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
       stats().forward_errors.add(part.failure ? 1 : 0);
       stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
     }
-    if (options().store_db_base && part.is_first) {
+    if (options().is_ring && part.is_first) {
       count_lookups(call.redis_command, part.bytes, stats().resp);
     }
     stats().replies[static_cast<std::size_t>(part.code)].add(1);

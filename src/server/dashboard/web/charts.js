@@ -46,13 +46,14 @@ function evictionSeries(label, color, read) {
 /** @type {Panel[]} */
 const PANELS = [
   { id: "requests", format: count, series: [{ label: "per second", color: "accent", of: (rates) => rates.clients.requests }] },
-  { id: "hit-rate", format: percent, series: [{ label: "at backends and the store", color: "good", of: (rates) => rates.hitRate }] },
+  { id: "hit-rate", format: percent, series: [{ label: "of reads", color: "good", isOptional: true, of: (rates) => rates.hitRate }] },
   { id: "latency", format: microseconds, series: [
     { label: "median", color: "accent", of: (rates) => rates.clients.p50Us },
     { label: "99th percentile", color: "violet", of: (rates) => rates.clients.p99Us }] },
   { id: "errors", format: count, series: [
     { label: "error replies/s", color: "bad", of: (rates) => rates.clients.errors },
-    { label: "backend failures/s", color: "warn", of: (rates) => rates.backendFailures }] },
+    { label: "backend failures/s", color: "warn", isOptional: true,
+      of: (rates, stats) => stats.backends.length > 0 ? rates.backendFailures : undefined }] },
   { id: "memory", format: bytes, series: [
     { label: "process", color: "accent", of: (_, stats) => stats.process.resident_memory_bytes },
     { label: "embedded store", color: "violet", isOptional: true, of: (_, stats) => stats.store.bytes },

@@ -6,7 +6,7 @@ import { nodeName } from "./ring.js";
 import { badge, code, muted, note, stateBadge } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
-/** @import { Explanation, KeyPath } from "./types.js" */
+/** @import { Explanation, KeyPath, Stats } from "./types.js" */
 
 const input = find("#key", HTMLInputElement);
 let askedKey = "";
@@ -69,6 +69,21 @@ function showExplanation({ key, script, paths }) {
     script && note("A Lua script routes the requests of its listeners. It may use any pool, and pools that it creates are not shown."),
     ...paths.map((path) => pathCard(path, key)),
     paths.length === 0 && !script && note("No listener leads to a pool. Give a pool or a route a listen address, and reload."));
+}
+
+/**
+ * In a process that is only a store, every key stays where it is.
+ * @param {Stats} stats
+ */
+function isOnlyStore({ store, durable_stores: durable, ring, backends, topologies, script_backends: scripted }) {
+  const hasStore = store.curr_items !== undefined || Boolean(durable?.length);
+  const forwards = ring !== undefined || [backends, topologies, scripted].some((list) => list?.length);
+  return hasStore && !forwards;
+}
+
+/** @param {Stats} stats */
+export function showPlacement(stats) {
+  find("#placement", HTMLElement).hidden = isOnlyStore(stats);
 }
 
 /** Asks again about the last key that was submitted. */

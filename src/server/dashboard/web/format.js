@@ -8,6 +8,8 @@ const DIGITS = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3 });
 const COMPACT = new Intl.NumberFormat("en-US", { maximumSignificantDigits: 3, notation: "compact" });
 const TIME_OF_DAY = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
+/** @type {[string, number][]} */
+const TIME_UNITS = [["s", 1], ["min", 60], ["h", 3600], ["d", 86_400]];
 
 /**
  * Returns a function that writes a value in the largest of `units` that does not exceed it.
@@ -25,8 +27,24 @@ function inUnits(units) {
 }
 
 export const microseconds = inUnits([["µs", 1], ["ms", 1e3], ["s", 1e6]]);
-export const seconds = inUnits([["s", 1], ["min", 60], ["h", 3600], ["d", 86_400]]);
 export const bytes = inUnits([["B", 1], ["KiB", 2 ** 10], ["MiB", 2 ** 20], ["GiB", 2 ** 30], ["TiB", 2 ** 40]]);
+
+/**
+ * Writes a duration in its two largest units, such as "1 min 28 s".
+ * @param {Value} value
+ */
+export function seconds(value) {
+  if (typeof value !== "number") {
+    return NO_VALUE;
+  }
+  const index = TIME_UNITS.findLastIndex(([, size]) => size <= value);
+  if (index < 1) {
+    return `${DIGITS.format(value)} s`;
+  }
+  const [[restName, restSize], [name, size]] = TIME_UNITS.slice(index - 1);
+  const rest = Math.floor(value % size / restSize);
+  return `${Math.floor(value / size)} ${name}${rest > 0 ? ` ${rest} ${restName}` : ""}`;
+}
 
 /** @param {Value} value */
 export function count(value) {

@@ -1,6 +1,6 @@
 // Shows the hottest and the biggest keys.
 
-import { element, render } from "./dom.js";
+import { element, find, render } from "./dom.js";
 import { bytes, count, instant, percent } from "./format.js";
 import { code, muted, note, share, table } from "./widgets.js";
 
@@ -11,7 +11,7 @@ import { code, muted, note, share, table } from "./widgets.js";
 const KEY_NAME_BYTES_MAX = 250;
 
 /**
- * A key's name is a button, which explain.js handles.
+ * A key's name is a button, which explain.js handles, unless that section is hidden.
  * @param {SampledKey} row
  */
 function keyCell({ key, key_hash: hash }) {
@@ -21,6 +21,9 @@ function keyCell({ key, key_hash: hash }) {
   // The start of a key may be placed elsewhere than the whole key.
   if (key.replace(/\\x../g, "?").length >= KEY_NAME_BYTES_MAX) {
     return element("span", "key", `${key}…`);
+  }
+  if (find("#placement", HTMLElement).hidden) {
+    return element("span", "key", key);
   }
   return Object.assign(element("button", "key", key), { type: "button", title: "Show where this key goes" });
 }

@@ -4,7 +4,7 @@ import { HttpError, hasToken, read, setToken } from "./api.js";
 import { extendCharts } from "./charts.js";
 import { showCommands } from "./commands.js";
 import { find, render } from "./dom.js";
-import { refreshExplanation } from "./explain.js";
+import { refreshExplanation, showPlacement } from "./explain.js";
 import { findProblems } from "./health.js";
 import { forgetHistory } from "./history.js";
 import { showBigKeys, showHotKeys } from "./keys.js";
@@ -64,6 +64,7 @@ async function refresh() {
   showCommands(rates);
   showPools(reading.stats, rates);
   showStores(reading.stats);
+  showPlacement(reading.stats);
   showListeners(reading.stats.listeners, rates);
   await Promise.all([
     refreshSection("#ring", "ring.json", showRing),

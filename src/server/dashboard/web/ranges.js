@@ -18,10 +18,17 @@ function followersCell({ replicas }) {
   ]);
 }
 
+/**
+ * @param {boolean} isOnlyRange
+ * @returns {Column<RingRange>}
+ */
+function nameColumn(isOnlyRange) {
+  return { title: "Range", classes: "unbroken", cell: ({ name }) => isOnlyRange ? "all keys" : name,
+    help: "The keys that have the same owners. Each of several ranges is named by the key hash at which it ends." };
+}
+
 /** @type {Column<RingRange>[]} */
 const COLUMNS = [
-  { title: "Range", classes: "unbroken", cell: ({ name }) => name,
-    help: "The keys that have the same owners, named by the place on the ring at which they end." },
   { title: "Leader", cell: ({ leader }) => leader || badge("bad", "none") },
   { title: "Followers (entries behind)", classes: "text", cell: followersCell },
   { title: "Term", classes: "number detail", cell: ({ term }) => String(term), help: "It grows with each election." },
@@ -48,7 +55,8 @@ export function showRanges({ report }) {
     return;
   }
   render("#ranges",
-    table(COLUMNS, [...ranges].sort((left, right) => urgency(right) - urgency(left)).slice(0, ROWS_MAX)),
+    table([nameColumn(ranges.length === 1), ...COLUMNS],
+      [...ranges].sort((left, right) => urgency(right) - urgency(left)).slice(0, ROWS_MAX)),
     ranges.length > ROWS_MAX && note(`These are ${ROWS_MAX} of ${count(ranges.length)} ranges, the worst first. `,
       code("kvferry ring status --json"), " lists all."),
     note(`Since this node started: ${plural(counters.elections_won, "election")} won, ${plural(counters.leader_handovers, "handover")}, `,

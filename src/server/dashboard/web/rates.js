@@ -165,9 +165,13 @@ export function ratesBetween(before, now) {
   const ofBackends = (/** @type {"hits" | "misses" | "failures"} */ name) => sum([...backends.values()].map((rates) => rates[name]));
   const scripted = pairByName(now.stats.script_backends ?? [], before.stats.script_backends ?? [], (backend) => backend.label);
   const durable = pairByName(now.stats.durable_stores ?? [], before.stats.durable_stores ?? [], (store) => store.pool);
-  const lookups = (/** @type {"hits" | "misses"} */ result) => ofBackends(result) + sum([
+  const ofStores = (/** @type {"hits" | "misses"} */ result) => ofBackends(result) + sum([
     increase(now.stats.store[`get_${result}`], before.stats.store[`get_${result}`]),
     ...[...scripted, ...durable].map(([source, earlier]) => increase(source[result], earlier?.[result]))]) / seconds;
+  // The leader's store runs the reads of all nodes, so a ring node counts the replies to its own clients instead.
+  const rings = listeners.filter(([listener]) => listener.hits !== undefined);
+  const ofRing = (/** @type {"hits" | "misses"} */ result) => sum(rings.map(([listener, earlier]) => increase(listener[result], earlier?.[result])));
+  const lookups = rings.length > 0 ? ofRing : ofStores;
   return {
     clients: listenerRates(listeners, seconds),
     hitRate: hitRateOf(lookups("hits"), lookups("misses")),

@@ -1,10 +1,10 @@
 // Shows the nodes of the ring, and how far each is behind.
 
 import { element, render } from "./dom.js";
-import { NO_VALUE, bytes, count, seconds } from "./format.js";
+import { NO_VALUE, bytes, count, percent, plural, seconds } from "./format.js";
 import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
 import { showRanges } from "./ranges.js";
-import { code, failures, muted, note, share, stateBadge, table } from "./widgets.js";
+import { code, failures, muted, note, stateBadge, table } from "./widgets.js";
 
 /** @import { Member, Ring } from "./types.js" */
 /** @import { Column } from "./widgets.js" */
@@ -14,6 +14,7 @@ import { code, failures, muted, note, share, stateBadge, table } from "./widgets
 // A member in one of these states reports no figures to this node.
 const SILENT_STATES = ["down", "foreign", "stranger", "mismatched"];
 const SETTLED_STATES = ["serving", "left"];
+const WHOLE_PPM = 1e6;
 
 /** @type {Member[]} From the latest report. */
 let members = [];
@@ -55,7 +56,8 @@ const COLUMNS = {
   state: { title: "State", cell: (row) => stateBadge(row.state) },
   address: { title: "Address", classes: "detail", cell: ({ node, member }) => muted(node?.address ?? (member?.address || NO_VALUE)) },
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
-  share: { title: "Share of rack", classes: "number detail", cell: ({ node }) => node ? share(node.share_ppm / 1e6) : NO_VALUE },
+  share: { title: "Keys owned", classes: "number detail", cell: ({ node }) => node ? percent(node.share_ppm / WHOLE_PPM) : NO_VALUE,
+    help: "The nodes of a rack divide all keys among themselves." },
   behind: { title: "Behind", classes: "number detail", cell: behindCell,
     help: "The node has every write that is older than this. It is not known for a serving node while another node does not serve." },
   compared: { title: "Compared", classes: "number", cell: comparedCell,
@@ -84,6 +86,20 @@ function ringRows({ nodes }) {
     ...others.map((member) => ({ place: NO_VALUE, state: member.state, member }))].sort((left, right) => hasFailed(right) - hasFailed(left));
 }
 
+/**
+ * Returns a note on the kinds of loss that have happened, if any.
+ * @param {NonNullable<Ring["report"]>} report
+ */
+function lossesNote({ counters, hints }) {
+  const losses = [
+    counters.store_resets > 0 && `its store has lost its data ${plural(counters.store_resets, "time")}`,
+    hints.dropped > 0 && `it has dropped ${plural(hints.dropped, "hint")}`,
+    counters.conflicts > 0 && `up to ${plural(counters.conflicts, "write")} gave way to concurrent ones, ` +
+      "which loses data only for writes that no leader orders",
+  ].filter(Boolean);
+  return losses.length > 0 && note(`Since this node started, ${losses.join("; ")}.`);
+}
+
 /** @param {Ring} ring */
 export function showRing(ring) {
   members = ring.report?.members ?? [];
@@ -93,12 +109,13 @@ export function showRing(ring) {
     return;
   }
   const { node, state, address, place, behind, compared, records, hints, missed } = COLUMNS;
-  const columns = ring.report ? [node, state, address, COLUMNS.share, records, hints, compared, behind] : [node, state, place, COLUMNS.share, missed];
+  const share = ring.nodes.some(({ share_ppm: ppm }) => ppm < WHOLE_PPM) ? [COLUMNS.share] : [];
+  const columns = ring.report ? [node, state, address, ...share, records, hints, compared, behind] : [node, state, place, ...share, missed];
   render("#ring",
     table(columns, ringRows(ring)),
-    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`),
-    ring.report && note(`Since this node started: ${count(ring.report.counters.conflicts)} writes lost to concurrent ones at most, `,
-      `${count(ring.report.counters.store_resets)} losses of its store's data, and ${count(ring.report.hints.dropped)} dropped hints.`),
+    note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,
+      ring.report && " The times are the ages of background comparisons, and not a replication lag."),
+    ring.report && lossesNote(ring.report),
     !ring.report && note("Missed writes are not repaired. To repair them, and to see each node's state and how far it is behind, set ",
       code("convergence: on"), " on every node."));
 }

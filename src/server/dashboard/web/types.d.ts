@@ -12,6 +12,9 @@ export interface Listener {
   redis_errors: Counts;
   /** The number of requests in each bucket, under the bucket's upper bound. */
   latency_buckets_us: Counts;
+  /** Only a ring's listener has these two, once a Redis client has read. */
+  hits?: number;
+  misses?: number;
 }
 
 export interface Backend {
