@@ -17,6 +17,8 @@ data:
       admin:
         listen: 0.0.0.0:9115
         token: env:ADMIN_TOKEN
+      users:
+        - "user default on >env:CLIENT_PASSWORD allkeys allchannels +@all role=admin"
     ring:
       datacenter: dc1
       rack: ${POD_NAME}
@@ -96,6 +98,9 @@ spec:
             # kubectl create secret generic kvferry-admin --from-literal=token=TOKEN
             - name: ADMIN_TOKEN
               valueFrom: {secretKeyRef: {name: kvferry-admin, key: token}}
+            # kubectl create secret generic kvferry-client --from-literal=password=PASSWORD
+            - name: CLIENT_PASSWORD
+              valueFrom: {secretKeyRef: {name: kvferry-client, key: password}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 8101}

@@ -1,7 +1,6 @@
 # A ring of three racks, with one pod for each, that Redis clients reach at kvferry:6379. Replace the image.
 # The nodes keep their keys in memory, and a restarted node copies them from the other two. ring-durable.yaml keeps them on disk.
-# For all of Redis's data types, add a Redis container to the pod, and replace `store: memory` by `servers: ["127.0.0.1:PORT:1"]`.
-# Give it a volume from volumeClaimTemplates, and list it under initContainers with `restartPolicy: Always`, so that it stops last.
+# The store holds strings only; ring-redis.yaml has all of Redis's data types.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -18,6 +17,8 @@ data:
       admin:
         listen: 0.0.0.0:9115
         token: env:ADMIN_TOKEN
+      users:
+        - "user default on >env:CLIENT_PASSWORD allkeys allchannels +@all role=admin"
     ring:
       datacenter: dc1
       rack: ${POD_NAME}
@@ -97,6 +98,9 @@ spec:
             # kubectl create secret generic kvferry-admin --from-literal=token=TOKEN
             - name: ADMIN_TOKEN
               valueFrom: {secretKeyRef: {name: kvferry-admin, key: token}}
+            # kubectl create secret generic kvferry-client --from-literal=password=PASSWORD
+            - name: CLIENT_PASSWORD
+              valueFrom: {secretKeyRef: {name: kvferry-client, key: password}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 8101}

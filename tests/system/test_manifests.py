@@ -17,6 +17,8 @@ from support.redis import RedisWire
 from support.wire import Wire
 
 WAIT_SECONDS = 90
+SECRET = "secret"
+RINGS = ["ring.yaml", "ring-durable.yaml", "ring-redis.yaml"]
 DOMAIN = "shop.svc.cluster.local"
 
 
@@ -60,7 +62,7 @@ class Cluster:
 
 
 class Pod:
-    """The kvferry container of a workload, with the arguments, variables and ConfigMap that its manifest gives it."""
+    """The containers of a workload that are kvferry or Redis, with the arguments, variables and ConfigMap of its manifest."""
 
     def __init__(self, cluster: Cluster, host, objects: dict, workload: tuple, name: str):
         spec = objects[workload]["spec"]["template"]["spec"]
@@ -77,10 +79,18 @@ class Pod:
                 claim.mkdir(exist_ok=True)
                 text = text.replace(f" {each['mountPath']}/", f" {claim}/")
             (folder / file).write_text(text)
-        fields = {"metadata.name": name, "metadata.namespace": "shop", None: "a secret"}
+        fields = {"metadata.name": name, "metadata.namespace": "shop", None: SECRET}
         env = {each["name"]: fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")] for each in self.container["env"]}
         arguments = [word.replace(mount["mountPath"], str(folder)) for word in self.container["args"]]
+        self.servers = []
+        for server in (each for each in spec.get("initContainers", []) if each["name"] == "redis"):
+            paths = {each["mountPath"]: cluster.folder / f"{each['name']}-{name}" for each in server["volumeMounts"]}
+            self.servers.append(cluster.start(host, [paths.get(word, word) for word in server["command"]]))
         self.process = cluster.start(host, [program(), *arguments], {"PATH": "/usr/bin:/bin", **env})
+
+    def kill(self):
+        for process in (self.process, *self.servers):
+            process.kill()
 
     def port(self, name: str) -> int:
         return next(each["containerPort"] for each in self.container["ports"] if each["name"] == name)
@@ -90,8 +100,10 @@ class Pod:
         request = self.container[probe]["httpGet"]
         return status_of(self.host, self.port(request["port"]), request["path"]) == 200
 
-    def redis(self, *command) -> bytes:
+    def redis(self, *command, password=SECRET) -> bytes:
         with self.host.entered(), RedisWire(self.port("redis"), seconds=WAIT_SECONDS) as client:
+            if password:
+                client.command("AUTH", password)
             return client.command(*command)
 
 
@@ -125,7 +137,7 @@ def test_the_sidecar_proxies_to_its_pool(cluster):
     assert pod.process.terminate() == 0
 
 
-@pytest.mark.parametrize("file", ["ring.yaml", "ring-durable.yaml"])
+@pytest.mark.parametrize("file", RINGS)
 def test_the_ring_forbids_two_replicas_on_one_host(file):
     pod = manifest(file)["StatefulSet", "kvferry"]["spec"]["template"]
     assert pod["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] == [
@@ -143,6 +155,7 @@ def test_the_ring_forms_when_each_pod_starts_only_after_the_previous_one_is_read
         pod = Pod(cluster, cluster.hosts[number], objects, ("StatefulSet", "kvferry"), f"kvferry-{number}")
         wait_for(lambda: pod.passes("readinessProbe"), WAIT_SECONDS, "the pod is ready")
     wait_for(lambda: pod.redis("SET", "k", "v") == b"+OK\r\n", WAIT_SECONDS, "the ring serves")
+    assert pod.redis("GET", "k", password="").startswith(b"-NOAUTH")
 
 
 def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluster):
@@ -177,15 +190,17 @@ def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluste
     wait_for(lambda: pods[2].redis("GET", "k") == b"$1\r\nv\r\n", WAIT_SECONDS, "the new pod completes a quorum")
 
 
-def test_the_durable_ring_keeps_its_keys_when_all_pods_are_killed_and_move(cluster):
-    objects = manifest("ring-durable.yaml")
-    for hosts, command, reply in ((cluster.hosts[:3], ["SET", "k", "v"], b"+OK\r\n"),
-                                  (cluster.hosts[1:], ["GET", "k"], b"$1\r\nv\r\n")):
+@pytest.mark.parametrize(("file", "write", "read"), [
+    ("ring-durable.yaml", ["SET", "k", "v"], ["GET", "k"]), ("ring-redis.yaml", ["HMSET", "k", "f", "v"], ["HGET", "k", "f"])])
+def test_a_ring_with_volumes_keeps_its_keys_when_all_pods_are_killed_and_move(cluster, file, write, read):
+    objects = manifest(file)
+    for hosts, command, reply in ((cluster.hosts[:3], write, b"+OK\r\n"), (cluster.hosts[1:], read, b"$1\r\nv\r\n")):
         pods = [Pod(cluster, host, objects, ("StatefulSet", "kvferry"), f"kvferry-{number}") for number, host in enumerate(hosts)]
         cluster.publish({f"kvferry-{number}.kvferry-peers": host for number, host in enumerate(hosts)})
         for pod in pods:
-            for probe in ("startupProbe", "readinessProbe"):
+            for probe in sorted({"startupProbe", "readinessProbe"} & pod.container.keys(), reverse=True):
                 wait_for(lambda: pod.passes(probe), WAIT_SECONDS, "the pod passes its " + probe)
         wait_for(lambda: pods[0].redis(*command) == reply, WAIT_SECONDS, "the ring serves the key")
+        assert pods[0].redis(*command, password="").startswith(b"-NOAUTH")
         for pod in pods:
-            pod.process.kill()
+            pod.kill()
