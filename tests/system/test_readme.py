@@ -70,9 +70,13 @@ def wait_port(port: int) -> str:
     return "for _ in $(seq 300); do nc -z 127.0.0.1 %d && break; sleep 0.1; done\n" % port
 
 
-def documented_answer(client: str) -> str:
-    """Returns the block without a language that follows the commands `client` in README.md."""
-    return re.search(re.escape(client) + r"```\n\n```\n(.*?)```", README.read_text(), re.DOTALL)[1]
+def check_session(servers: str, block: str):
+    """Types the lines of `block` that begin with "$", and expects the others as their output. "..." stands for any lines."""
+    commands = "".join(re.findall(r"(?m)^\$ (.*\n)", block))
+    shown = re.sub(r"(?m)^\$ .*\n", "", block)
+    as_on_a_terminal = 'redis-cli() { command redis-cli --no-raw "$@"; }\n'
+    output = run_script(as_on_a_terminal + servers + once_connected(commands), 600)
+    assert re.fullmatch("(.*\n)*".join(map(re.escape, shown.split("...\n"))), output), output
 
 
 def start(commands: str, log: str, *ports: int) -> str:
@@ -89,13 +93,11 @@ def once_connected(client: str) -> str:
 
     A worker that starts before its backend or peer listens refuses requests until it has reconnected.
     """
-    return 'for _ in $(seq 300); do answer=$(%s); [[ $answer == *ERR* ]] || break; sleep 0.1; done\necho "$answer"\n' % client
+    return 'for _ in $(seq 300); do answer=$(%s); [[ $answer == *ERR* || $answer == *"(error)"* ]] || break; sleep 0.1; done\necho "$answer"\n' % client
 
 
 def test_the_quick_start_answers_what_it_says():
-    client = document_block(README, "quick-start-client")
-    output = run_script(start(document_block(README, "quick-start"), "quick-start", 11211) + client)
-    assert output.replace("\r\n", "\n") == documented_answer(client)
+    check_session(start(document_block(README, "quick-start"), "quick-start", 11211), document_block(README, "quick-start-client"))
 
 
 def test_the_proxy_of_the_example_stores_and_reads():
@@ -121,8 +123,7 @@ def test_the_quick_start_has_a_dashboard_even_if_its_port_is_taken():
 
 def test_the_proxy_without_a_file_stores_and_reads():
     servers = start(document_block(README, "backends"), "backends", 11212, 11213, 22121, 9116)
-    output = run_script(servers + once_connected("redis-cli -p 22121 set a x; redis-cli -p 22121 get a"))
-    assert output.split() == ["OK", "x"]
+    check_session(servers, document_block(README, "backends-client"))
 
 
 def test_the_lua_example_stores_and_reads():
@@ -132,10 +133,12 @@ def test_the_lua_example_stores_and_reads():
 
 
 def test_the_ring_example_answers_what_it_says():
-    client = document_block(README, "ring-client")
     nodes = start(document_block(README, "ring"), "ring", 8502, 8512, 8522)
-    output = run_script(nodes + once_connected(client))
-    assert output.replace("\r\n", "\n") == documented_answer(client)
+    check_session(nodes, document_block(README, "ring-client"))
+
+
+def test_the_job_queue_prints_what_it_says():
+    check_session("", document_block(README, "ring-jobs"))
 
 
 def test_the_store_example_stores_and_reads():
