@@ -21,6 +21,7 @@ PATH = "/usr/local/bin:/usr/bin:/bin"
 SSH = 'host=${1#root@}; shift; exec "$HOSTS/$host/enter" "$*"'
 SCP = 'target=${*: -1}; target=${target#root@}; cp "${@:2:$#-2}" "$HOSTS/${target/:/}"'
 SYSTEMCTL = """
+[ $1 != reload ] || exec kill -HUP $(cat /run/kvferry/pid)
 if [ -f /run/kvferry/pid ]; then
   pid=$(cat /run/kvferry/pid)
   kill $pid
