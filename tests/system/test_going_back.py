@@ -107,7 +107,7 @@ def test_an_upgraded_ring_is_copied_into_a_ring_of_the_old_release_under_writes(
     with ring_of_old_release(tmp_path / "source", kind) as source, ring_of_old_release(tmp_path / "target", kind) as target:
         values = source.fill(source.nodes[0], 200)
         restart_in_turn(source, source.nodes)
-        with source.strings(source.nodes[0]) as writer, target.strings(target.nodes[0]) as reader:
+        with source.strings(source.nodes[0]) as writer:
             if kind == "redis":
                 write_every_type(writer.wire, "typed:")
 
@@ -121,7 +121,7 @@ def test_an_upgraded_ring_is_copied_into_a_ring_of_the_old_release_under_writes(
                     "10.0.11.2:8102": "127.0.0.1:%d" % target.nodes[1].client_port,
                     "kvferry copy": "exec %s copy" % program()}), tmp_path / "copy.log")
                 cleanup.add(copy.kill)
-                target.wait(lambda: reader.get("key:199") or not copy.is_alive(), "the copy is under way")
+                target.wait(lambda: "follows the source" in copy.output() or not copy.is_alive(), "the copy has caught up")
                 traffic.wait_progress()
         copy.child.send_signal(signal.SIGINT)
         assert copy.child.wait(PATIENCE_SECONDS) == 0, copy.output()
