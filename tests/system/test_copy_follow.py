@@ -2,7 +2,7 @@
 
 import itertools
 import re
-from pathlib import Path
+import signal
 
 import pytest
 
@@ -10,7 +10,7 @@ from support.copy_sides import Sides
 from support.copying import (FOLLOWS, LIBRARY, Copying, Writer, assert_same, contents, copy, every_type, send,
                              strings, url)
 from support.frameworks import JobQueue
-from support.process import IS_SANITIZED
+from support.process import IS_SANITIZED, wait_for
 from support.redis_cluster import RedisCluster
 
 DURABLE = ("--appendonly", "yes", "--appendfsync", "always")
@@ -101,17 +101,16 @@ def test_writers_that_have_not_stopped_prevent_success(sides, follow, kind):
     assert "not equal after 4 passes: the key 'busy' differed" in copying.end(4)
 
 
-@pytest.mark.parametrize("signal", ["interrupt", "terminate"])
-def test_a_second_interrupt_or_sigterm_aborts_even_while_a_side_hangs(sides, follow, signal):
+@pytest.mark.parametrize("second", [signal.SIGINT, signal.SIGTERM])
+def test_a_second_interrupt_or_sigterm_aborts_even_while_a_side_hangs(sides, follow, second):
     source, target = sides.server(), sides.server()
     send(source, *strings(3))
     copying = follow(source, target)
     target.freeze()
     copying.interrupt()
-    status = Path("/proc/%d/status" % copying.pid)
-    copying.wait(lambda: "ShdPnd:\t" + "0" * 16 in status.read_text(), "the first signal is handled")
-    getattr(copying, signal)()
-    assert "run the command again with --replace" in copying.end(1)
+    # A SIGINT that comes at once counts as a repetition of the first.
+    wait_for(lambda: copying.child.send_signal(second) or not copying.is_alive(), 60, "the copy has ended")
+    assert "aborted" in copying.end(1)
 
 
 def test_restarts_of_either_side_lose_nothing(sides, follow):

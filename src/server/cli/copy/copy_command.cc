@@ -1,6 +1,9 @@
 #include "server/cli/copy/copy_command.h"
 
+#include <atomic>
+#include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <fmt/format.h>
@@ -10,6 +13,7 @@
 #include <utility>
 #include <variant>
 
+#include "core/base/clock.h"
 #include "core/base/printable.h"
 #include "server/cli/copy/copy_job.h"
 #include "server/cli/exit_status.h"
@@ -42,15 +46,17 @@ constexpr std::string_view kCopyUsage =
     "Exit status: 0 the sides are equal, 1 the copy failed or was aborted, 2 wrong\n"
     "usage, 4 the sides differ because one of them kept changing.\n";
 
-/// The number of SIGINTs that ask a copy to finish, before the next one aborts it.
-volatile std::sig_atomic_t finishing_signals_left = 0;
+/// Programs such as timeout and sudo can deliver one Ctrl-C twice, so a repetition within this time
+/// does not count.
+constexpr base::Millis kRepeatedSignalTime{500};
+constexpr base::SteadyTime kNotInterrupted = base::SteadyTime::max();
+
+/// When the first SIGINT has asked a following copy to finish.
+std::atomic<base::SteadyTime> copy_interrupted_at{kNotInterrupted};
+static_assert(decltype(copy_interrupted_at)::is_always_lock_free);
 
 /// Aborting needs no cleanup, so the handler ends the process even while a server does not answer.
-void on_copy_signal(int number) {
-  if (number == SIGINT && finishing_signals_left != 0) {
-    finishing_signals_left = 0;
-    return;
-  }
+void abort_copy(int /*signal*/) {
   constexpr std::string_view kText =
       "\nkvferry copy: aborted. The target is incomplete; to continue, run the command again with "
       "--replace.\n";
@@ -58,12 +64,21 @@ void on_copy_signal(int number) {
   _exit(kExitCopyFailed);
 }
 
+void finish_or_abort_copy(int signal) {
+  const base::SteadyTime now = std::chrono::steady_clock::now();
+  if (copy_interrupted_at.load() == kNotInterrupted) {
+    copy_interrupted_at = now;
+  } else if (now - copy_interrupted_at.load() > kRepeatedSignalTime) {
+    abort_copy(signal);
+  }
+}
+
 void handle_copy_signals(bool follows) {
-  finishing_signals_left = follows ? 1 : 0;
   struct sigaction action{};
-  action.sa_handler = on_copy_signal;
   action.sa_flags = SA_RESTART;
+  action.sa_handler = follows ? finish_or_abort_copy : abort_copy;
   sigaction(SIGINT, &action, nullptr);
+  action.sa_handler = abort_copy;
   sigaction(SIGTERM, &action, nullptr);
   // Ctrl-C also ends a program that reads this one's output, which must not end the copy.
   action.sa_handler = SIG_IGN;
@@ -132,7 +147,8 @@ std::string read_copy_operands(const std::vector<std::string>& operands,
 }  // namespace
 
 int run_copy(const std::vector<std::string>& arguments) {
-  CopyOptions options{.should_finish = [] { return finishing_signals_left == 0; }};
+  CopyOptions options{
+      .should_finish = [] { return copy_interrupted_at.load() != kNotInterrupted; }};
   SideArguments source{"source", "KVFERRY_SOURCE_PASSWORD"};
   SideArguments target{"target", "KVFERRY_TARGET_PASSWORD"};
   const Subcommand command{"copy",

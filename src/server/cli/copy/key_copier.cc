@@ -94,7 +94,7 @@ void KeyCopier::select_target(std::uint16_t database) {
 }
 
 std::vector<ValueDigest> KeyCopier::digests_of(ValueReader& reader,
-                                               std::span<const std::string> keys) {
+                                               std::span<const std::string> keys) const {
   std::vector<ValueDigest> digests(keys.size());
   reader.read(keys, [&](const ValuePiece& piece) {
     digests[piece.index].add(piece);

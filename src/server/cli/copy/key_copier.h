@@ -59,7 +59,7 @@ class KeyCopier {
  private:
   bool is_sound() const noexcept { return source_.is_sound() && target_.is_sound(); }
   void select_target(std::uint16_t database);
-  std::vector<ValueDigest> digests_of(ValueReader& reader, std::span<const std::string> keys);
+  std::vector<ValueDigest> digests_of(ValueReader& reader, std::span<const std::string> keys) const;
   void remove(std::span<const std::string> keys);
 
   Side& source_;

@@ -47,12 +47,7 @@ void ValueReader::read(std::span<const std::string> keys, const PieceSink& sink)
         readings[i].piece = {.index = rest[i], .key = keys[rest[i]]};
       }
       rest = rest.subspan(readings.size());
-      read_round(readings, sink);
-      for (const Reading& reading : readings) {
-        if (reading.state == Reading::State::Replaced) {
-          replaced.push_back(reading.piece.index);
-        }
-      }
+      read_round(readings, sink, replaced);
     }
     unread = std::move(replaced);
   }
@@ -62,7 +57,8 @@ void ValueReader::read(std::span<const std::string> keys, const PieceSink& sink)
   }
 }
 
-void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink) {
+void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink,
+                             std::vector<std::size_t>& replaced) {
   CommandBatch contents;  // The pieces point into its replies.
   read_types(readings);
   read_contents(readings, contents);
@@ -76,8 +72,10 @@ void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink)
     } else if (reading.state == Reading::State::Large) {
       LargeValueReader reader(side_, reading.piece, sink);
       if (!(reading.is_stream ? reader.read_stream() : reader.read_value())) {
-        reading.state = Reading::State::Replaced;
+        replaced.push_back(reading.piece.index);
       }
+    } else {
+      replaced.push_back(reading.piece.index);
     }
   }
 }

@@ -48,7 +48,9 @@ class ValueReader {
     std::string fields{};  // The bytes of an ExpiringHash.
   };
 
-  void read_round(std::span<Reading> readings, const PieceSink& sink);
+  /// Appends the indexes of the keys that must be read again to `replaced`.
+  void read_round(std::span<Reading> readings, const PieceSink& sink,
+                  std::vector<std::size_t>& replaced);
   void read_types(std::span<Reading> readings);
   void read_contents(std::span<Reading> readings, CommandBatch& batch);
   void take_content(Reading& reading, const CommandBatch::Answer& content, std::string_view expiry);
