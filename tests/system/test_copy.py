@@ -10,7 +10,7 @@ from support import certificates
 from support.copy_sides import Relay, Sides
 from support.copying import (ALL_TYPES, FAR, FOLLOWS, LIBRARY, Copying, assert_same, connect, contents, copy, every_type, send,
                              strings, url)
-from support.kvferry import run, store
+from support.kvferry import pool as pool_config, run, store
 from support.ports import free_port
 from support.process import wait_for
 from support.redis_cluster import RedisCluster, slot_of
@@ -33,6 +33,11 @@ def slow(*values):
 def sides_fixture(tmp_path, io):
     with Sides(tmp_path, io) as sides:
         yield sides
+
+
+def wait_for_one_key(replica):
+    signs = (b"master_link_status:up", b"db0:keys=1,")
+    wait_for(lambda: all(sign in send(replica, ("INFO",))[0] for sign in signs), 60, "the replica has its primary's key")
 
 
 def changes_of(server) -> bytes:
@@ -191,7 +196,7 @@ def test_the_same_data_is_recognised_under_two_addresses(sides):
     pool, redis_ring = sides.pool(primary, other), sides.ring(racks={"dc/a": 1, "dc/b": 1})
     for side in (primary, ring, redis_ring):
         send(side, ("SET", "key", 1))
-    wait_for(lambda: b"master_link_status:up" in send(replica, ("INFO",))[0], 60, "the replica has its primary's keys")
+    wait_for_one_key(replica)
     changes = changes_of(primary)
     for one, two in [(primary, url(primary).replace("127.0.0.1", "localhost")), (primary, replica), (primary, pool),
                      (url(primary, database="/0"), url(primary, database="/1")), (pool, sides.pool(primary)), (other, pool),
@@ -199,10 +204,73 @@ def test_the_same_data_is_recognised_under_two_addresses(sides):
                      (redis_ring, redis_ring.nodes[1].store)]:
         for source, target in ((one, two), (two, one)):
             assert "same data" in copy(source, target, "--replace", status=1)
-    assert "same data" in copy(replica, pool, "--replace", status=1)
     assert "is a replica" in copy(ring, replica, "--replace", status=1)
     assert changes_of(primary) == changes
     assert "warning: the source is a replica" in copy(replica, sides.server())
+
+
+def test_a_replica_is_not_copied_over_its_primary_even_if_no_message_reaches_it(sides):
+    primary, ring = sides.server("--repl-diskless-sync-delay", 0), sides.ring(racks={"dc/a": 1})
+    replica, unrelated = sides.server("--replicaof", "127.0.0.1", primary.port), sides.pool(sides.server())
+    rules = document_block(ROOT / "docs/moving.md", "moving-user").split()
+    send(replica, ("ACL", "SETUSER", "reader", "on", ">pw", *rules))
+    for side in (primary, ring, unrelated):
+        send(side, ("SET", "key", 1))
+    wait_for_one_key(replica)
+    reader, pool = url(replica, "reader:pw"), sides.pool(primary)
+    assert "share a server, a ring or a primary" in copy(reader, pool, "--replace", status=1)
+    # The outer pool and the ring do not show which servers hold their keys.
+    for target in (sides.kvferry(pool_config("outer", [pool], redis=True, timeout=20000)), ring):
+        assert "cannot tell" in copy(reader, target, "--replace", status=1)
+    assert "copied 1 key" in copy(reader, unrelated, "--replace")
+
+
+def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides):
+    warm, cold, other = sides.server(), sides.server(), sides.server()
+    pools = "".join("%s:\n  protocol: redis\n  servers: [%s]\n" % pair for pair in [("old", warm.address), ("new", cold.address)])
+    listener = sides.kvferry("kvferry:\n  routes:\n    - listen: 127.0.0.1:0\n      protocol: redis\n"
+                             "      default: {warmup: {cold: new, warm: old}}\n" + pools)
+    send(warm, *strings(3))
+    for source, target in ((listener, other), (other, listener)):
+        assert "warmup or levels route" in copy(source, target, status=1)
+
+
+@pytest.mark.parametrize("kind", ["redis8", slow("valkey9")])
+def test_a_hash_whose_fields_have_all_expired_is_absent(sides, kind):
+    source, target = (sides.server("--enable-debug-command", "yes", kind=kind) for _ in range(2))
+    for side, name in ((source, "source"), (target, "target")):
+        send(side, ("DEBUG", "SET-ACTIVE-EXPIRE", 0), ("SET", "stays", 1))
+        for size in (1, 3000):
+            key, fields = "%s:%d" % (name, size), range(size)
+            send(side, ("MULTI",), ("HSET", key, *(word for field in fields for word in (field, "v"))),
+                 ("HPEXPIRE", key, 200, "FIELDS", size, *fields), ("EXEC",))
+        wait_for(lambda at=side, last=key: send(at, ("HGETALL", last)) == [[]], 60, "the fields have expired")
+    copy(source, target, "--replace")
+    assert send(target, ("EXISTS", "source:1", "source:3000")) == [0]
+    assert "wrote 1 key" in succeeds("restore", sides.ring(racks={"dc/a": 1}).nodes[0], url(source))
+
+
+def test_a_restore_reads_each_value_with_one_command(sides):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
+    send(source, ("RPUSH", "list", *range(2000)))
+    # A reader that goes on by offset would skip an element after each of these pops.
+    relay = sides.relay(source, b"\r\nLRANGE\r\n", lambda: send(source, ("LPOP", "list")), times=100)
+    succeeds("restore", ring.nodes[0], url(relay))
+    assert_same(contents(source), contents(ring))
+    send(source, ("FLUSHALL",), *every_type(1100), ("SET", "long", "v" * 100_000), ("CONFIG", "RESETSTAT"))
+    succeeds("restore", ring.nodes[0], "--replace", url(source))
+    statistics = send(source, ("INFO", "commandstats"))[0]
+    assert b"cmdstat_zrange:calls=1," in statistics
+    assert not [name for name in (b"getrange", b"hscan", b"sscan") if name in statistics]
+
+
+@pytest.mark.parametrize("has_tracking", [True, False])
+def test_writes_to_a_type_that_has_only_a_dump_are_reported(sides, has_tracking):
+    source, target, numbers = sides.server(kind="redis8"), sides.server(kind="redis8"), itertools.count(1)
+    send(source, ("ARSET", "array", 0, "x"), *([] if has_tracking else [("ACL", "SETUSER", "default", "-client|tracking")]))
+    relay = sides.relay(target, b"\r\nRESTORE\r\n", lambda: send(source, ("ARSET", "array", next(numbers), "x")), times=100)
+    assert "the source has changed meanwhile: the key 'array' differed" in copy(source, relay, status=4)
+    copy(source, target, "--replace")
 
 
 @pytest.mark.parametrize("kind, change", [("reference", ("SET", "key:0", "late")), ("cache", ("DEL", "key:0")),

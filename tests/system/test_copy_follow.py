@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from support.copy_sides import Sides
+from support.copy_sides import Relay, Sides
 from support.copying import (FOLLOWS, LIBRARY, Copying, Writer, assert_same, contents, copy, every_type, send,
                              strings, url)
 from support.frameworks import JobQueue
@@ -138,6 +138,43 @@ def test_a_source_that_restarts_empty_does_not_empty_the_target(sides, follow, i
     server.restart()
     assert "it has restarted, and has only" in copying.end(1)
     assert_same(expected, contents(target))
+
+
+def test_a_replica_whose_primary_restarts_empty_does_not_empty_the_target(sides, follow):
+    primary, target = sides.server("--repl-diskless-sync-delay", 0), sides.server()
+    send(primary, *strings(100))
+    expected, replica = contents(primary), sides.server("--replicaof", "127.0.0.1", primary.port)
+    wait_for(lambda: b"master_link_status:up" in send(replica, ("INFO",))[0], 60, "the replica has its primary's keys")
+    copying = follow(replica, target)
+    primary.restart()
+    assert "it or its primary has restarted, and has only 0" in copying.end(1)
+    assert_same(expected, contents(target))
+
+
+def test_an_outage_of_the_target_is_no_restart_of_the_source(sides, follow):
+    source, target, outages = sides.start("cache"), sides.server(), []
+    send(source, *strings(100))
+
+    def fail_once_asked():
+        if not outages:
+            return None
+        send(source, outages.pop())
+        return Relay.CUT
+
+    # Each pass lists the target's libraries when it begins.
+    copying = follow(source, sides.relay(target, b"\r\nFUNCTION\r\n", fail_once_asked, times=10 ** 6))
+    outages.append(("DEL", *("key:%d" % number for number in range(90))))
+    copying.wait_output(FOLLOWS, 2).finish()
+    assert_same(contents(source), contents(target))
+
+
+def test_writers_of_a_type_that_has_only_a_dump_prevent_success(sides, follow):
+    source, target, numbers = sides.server(kind="redis8"), sides.server(kind="redis8"), itertools.count(1)
+    send(source, ("ARSET", "array", 0, "x"))
+    relay = sides.relay(target, b"\r\nFUNCTION\r\n", lambda: send(source, ("ARSET", "array", next(numbers), "x")), 10 ** 6)
+    copying = follow(source, relay)
+    copying.interrupt()
+    assert "not equal after 4 passes: the key 'array' differed" in copying.end(4)
 
 
 def test_a_server_that_restarts_behind_the_targets_pool_is_filled_again(sides, follow):

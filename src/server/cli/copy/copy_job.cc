@@ -68,6 +68,9 @@ class CopyJob {
       return success("copied ");
     }
     line_.print("copy: comparing both sides, because one of them may have changed meanwhile");
+    if (mirror_.has_copied_dumps()) {
+      mirror_.feed().open();  // A comparison of their payloads cannot show which keys change.
+    }
     const PassProgress check = run_pass("compare", Changes::Compare, [](const PassProgress& pass) {
       return pass.differences.count == 0;
     });

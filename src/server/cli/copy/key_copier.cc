@@ -20,6 +20,7 @@ void KeyCopier::copy(std::uint16_t database, std::span<const std::string> keys) 
       missing.emplace_back(piece.key);
       return;
     }
+    has_copied_dumps_ |= piece.stream == nullptr && piece.encoding == convergence::Encoding::Dump;
     writer_.write(piece);
     if (!piece.is_last) {
       hooks_.on_piece();
@@ -29,7 +30,7 @@ void KeyCopier::copy(std::uint16_t database, std::span<const std::string> keys) 
 }
 
 void KeyCopier::repair(std::uint16_t database, std::span<const std::string> keys,
-                       Differences& found) {
+                       Differences& found, Origin origin) {
   if (keys.empty() || !is_sound()) {
     return;
   }
@@ -46,9 +47,12 @@ void KeyCopier::repair(std::uint16_t database, std::span<const std::string> keys
   std::vector<std::string> stale;
   for (std::size_t i = 0; i < keys.size() && is_sound(); ++i) {
     const Likeness likeness = compare_digests(wanted[i], present[i], now, tolerance);
-    if (likeness == Likeness::Different) {
+    const bool is_changed_dump = wanted[i].is_dump && origin == Origin::Feed;
+    if (likeness == Likeness::Different || is_changed_dump) {
       found.add(key_text(database, keys[i]));
       deleted_keys_ += wanted[i].expiry == convergence::kAbsent ? 1U : 0U;
+    } else if (likeness == Likeness::Unknown && wanted[i].is_dump) {
+      found.unequal_dump = key_text(database, keys[i]);
     }
     if (likeness != Likeness::Equal) {
       stale.push_back(keys[i]);

@@ -22,6 +22,8 @@ namespace kvferry::cli {
 struct Differences {
   std::uint64_t count = 0;
   std::string example{};  // Names the first key or library.
+  /// Names a key whose two payloads of DUMP differ, which alone does not count as a difference.
+  std::string unequal_dump{};
 
   void add(std::string name) {
     if (count++ == 0) {
@@ -32,6 +34,8 @@ struct Differences {
 
 class KeyCopier {
  public:
+  enum class Origin : std::uint8_t { Scan, Feed };
+
   struct Hooks {
     /// Runs between the pieces of a large value, and may use neither side's own connections.
     std::function<void()> on_piece;
@@ -46,8 +50,10 @@ class KeyCopier {
   // `database` is the source's number in all calls.
   /// Writes the keys without looking at the target. Some writes wait until drain().
   void copy(std::uint16_t database, std::span<const std::string> keys);
-  /// Writes only the keys that differ.
-  void repair(std::uint16_t database, std::span<const std::string> keys, Differences& found);
+  /// Writes only the keys that differ. Payloads of DUMP prove no difference, so a key that has only
+  /// such a payload counts as one if the feed has named it.
+  void repair(std::uint16_t database, std::span<const std::string> keys, Differences& found,
+              Origin origin = Origin::Scan);
   /// Deletes those of the target's keys that the source lacks.
   void prune(std::uint16_t database, std::span<const std::string> keys, Differences& found);
   /// Waits for the writes. It must precede any other use of the target.
@@ -55,6 +61,7 @@ class KeyCopier {
 
   /// Counts the keys that repair() and prune() have found only in the target.
   std::uint64_t deleted_keys() const noexcept { return deleted_keys_; }
+  bool has_copied_dumps() const noexcept { return has_copied_dumps_; }
 
  private:
   bool is_sound() const noexcept { return source_.is_sound() && target_.is_sound(); }
@@ -69,6 +76,7 @@ class KeyCopier {
   ValueReader target_reader_{target_};
   ValueWriter writer_{target_};
   std::uint64_t deleted_keys_ = 0;
+  bool has_copied_dumps_ = false;
 };
 
 }  // namespace kvferry::cli

@@ -41,29 +41,41 @@ bool LargeValueReader::read_value() {
     if (!slice) {
       return give_up(reply);
     }
-    const bool is_empty = has_no_elements(encoding, slice->bytes);
-    if (is_empty && piece_.is_first && !slice->next) {
-      return false;
-    }
     piece_.encoding = reads_times ? Encoding::ExpiringHash : encoding;
     piece_.bytes = slice->bytes;
-    std::optional<ExpiringFields> fields;
-    if (reads_times && !is_empty) {
-      std::string command;
-      append_field_expiry_read(command, piece_.key, slice->bytes);
-      const std::string times = run(command, kRedisReplyBytesMax).value_or("");
-      fields = join_field_expiry(slice->bytes, times);
-      if (!fields) {
-        return give_up(times);
-      }
-      piece_.bytes = fields->bytes;
+    std::string fields;
+    if (reads_times && !add_field_expiry(fields)) {
+      return false;
     }
-    emit(!slice->next);
+    if (!piece_.is_first || !has_no_elements(encoding, piece_.bytes)) {
+      emit(!slice->next);
+    } else if (!slice->next && reads_times) {
+      piece_.expiry = convergence::kAbsent;  // All fields of the hash have expired.
+      emit(true);
+    } else if (!slice->next) {
+      return false;
+    }
     if (!slice->next) {
       return true;
     }
     position = *slice->next;
   }
+}
+
+bool LargeValueReader::add_field_expiry(std::string& fields) {
+  if (has_no_elements(piece_.encoding, piece_.bytes)) {
+    return true;
+  }
+  std::string command;
+  append_field_expiry_read(command, piece_.key, piece_.bytes);
+  const std::string times = run(command, kRedisReplyBytesMax).value_or("");
+  std::optional<ExpiringFields> joined = join_field_expiry(piece_.bytes, times);
+  if (!joined) {
+    return give_up(times);
+  }
+  fields = std::move(joined->bytes);
+  piece_.bytes = fields;
+  return true;
 }
 
 bool LargeValueReader::read_stream() {

@@ -36,6 +36,8 @@ class LargeValueReader {
 
   using Compose = std::function<void(std::string& command)>;
 
+  /// Turns the piece's fields into an ExpiringHash, which `fields` then holds.
+  bool add_field_expiry(std::string& fields);
   bool read_pending(std::string_view group);
   bool read_entries(StreamPart& state);
   /// Runs the command that `compose` makes for `count_`, and lowers that until the reply fits.

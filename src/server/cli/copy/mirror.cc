@@ -47,7 +47,10 @@ std::string Mirror::connect() {
   feed_.close();
   copier_.drain();
   needs_pass_ = true;
-  source_.connect();
+  // A new connection to kvferry counts as its restart, so a source that works keeps its own.
+  if (source_.generation() == 0 || !source_.is_sound()) {
+    source_.connect();
+  }
   target_.connect();
   survey();
   if (!is_sound()) {
@@ -67,6 +70,12 @@ std::string Mirror::check_content(bool may_replace) {
         "the source is empty, and the target has {}; the source comes first on the command line. "
         "To empty the target, flush it",
         keys);
+  }
+  if (is_source_replica() && !of_target_.keys.empty() &&
+      !knows_all_histories(target_, of_target_)) {
+    return "cannot tell whether the source and the target are the same data, because the source is "
+           "a replica and the target does not show all its servers; give the address of the "
+           "replica's primary";
   }
   check_databases();
   if (may_replace || !is_sound()) {
@@ -125,6 +134,12 @@ PassProgress Mirror::run_pass(Changes changes, const OnPage& on_page) {
   }
   finish_changes(changes, progress.differences);
   survey();
+  // Without tracking, only the counters show whether a payload differed because of a write.
+  const bool relies_on_counters = !feed_.is_open() && !source_.is_kvferry();
+  Differences& found = progress.differences;
+  if (relies_on_counters && !found.unequal_dump.empty() && !is_source_unwritten()) {
+    found.add(found.unequal_dump);
+  }
   progress.is_complete = is_sound();
   return progress;
 }
@@ -168,7 +183,7 @@ void Mirror::take_changes(Changes changes, Differences& found) {
     if (changes == Changes::Copy) {
       copier_.copy(database, keys);
     } else {
-      copier_.repair(database, keys, found);
+      copier_.repair(database, keys, found, KeyCopier::Origin::Feed);
     }
   }
 }
@@ -216,9 +231,10 @@ void Mirror::survey_source() {
   // The target may now have the only copy of those keys, which the next pass would delete.
   if (has_lost_keys_in_restart(of_source_, now)) {
     source_.fail(SideFailure::Permanent,
-                 fmt::format("it has restarted, and has only {} of its {}. The target keeps the "
+                 fmt::format("{} has restarted, and has only {} of its {}. The target keeps the "
                              "others, so do not copy again before the source has them back",
-                             total_of(now.keys), contents_text(total_of(of_source_.keys), 0)));
+                             has_own_replica(now) ? "it or its primary" : "it", total_of(now.keys),
+                             contents_text(total_of(of_source_.keys), 0)));
     return;
   }
   needs_pass_ |= has_restarted(of_source_.servers, now.servers);

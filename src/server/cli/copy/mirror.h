@@ -3,8 +3,8 @@
 // A pass scans the source and writes each key that differs. It then scans the target, and deletes
 // the keys that the source lacks. Between its pages it copies the keys that the ChangeFeed names.
 //
-// Errors:  A failed side ends each step early. After a temporary failure, connect() allows to go
-// on. Threads: one.
+// Errors:  A failed side ends each step early. After a temporary failure, call connect() to go on.
+// Threads: one.
 #pragma once
 
 #include <cstdint>
@@ -63,6 +63,7 @@ class Mirror {
   std::uint64_t target_keys() const { return total_of(of_target_.keys); }
   std::uint64_t libraries() const noexcept { return libraries_; }
   std::uint64_t deleted_keys() const noexcept { return copier_.deleted_keys(); }
+  bool has_copied_dumps() const noexcept { return copier_.has_copied_dumps(); }
 
  private:
   void take_changes(Changes changes, Differences& found);

@@ -19,13 +19,18 @@ constexpr unsigned kProbeChannels = 64;
 /// A message gets this long to travel from a primary to its replica.
 constexpr base::Millis kProbeMessageWait{300};
 
+/// A backend may belong to another listener, so the probe decides about it. The probe can miss a
+/// replica, which receives its messages late, so a replica's history is compared with every server.
 bool share_a_server(const SurveyedServers& source, const SurveyedServers& target) {
   return std::ranges::any_of(source, [&](const auto& named) {
     const ServerFacts& one = named.second;
-    return !one.is_backend && std::ranges::any_of(target, [&](const auto& other_named) {
+    return std::ranges::any_of(target, [&](const auto& other_named) {
       const ServerFacts& other = other_named.second;
       const bool shares_history = !one.history.empty() && one.history == other.history;
-      return !other.is_backend && (one.run == other.run || shares_history);
+      if (one.is_backend || other.is_backend) {
+        return one.is_replica && shares_history;
+      }
+      return one.run == other.run || shares_history;
     });
   });
 }

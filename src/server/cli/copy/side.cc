@@ -95,6 +95,7 @@ void Side::connect() {
   probe_commands();
   if (is_kvferry_) {
     check_ring_mode();
+    check_routes();
     while (is_sound() && connections_.size() < kKvferryConnections) {
       connections_.push_back(open_connection(0));
     }
@@ -235,6 +236,22 @@ void Side::check_ring_mode() {
          "on' first");
   } else {
     reject("WAIT 0 0", wait);
+  }
+}
+
+/// SCAN sees only one child of a warmup or levels route, and a read there fills a child. Only such
+/// a route refuses a blocking command in these words. The probe's id is invalid, so it never waits.
+void Side::check_routes() {
+  if (!options_.needs_all_keys) {
+    return;
+  }
+  const std::string reply = call(0, {"XREAD", "BLOCK", "1", "STREAMS", "kvferry:probe", "none"});
+  if (reply.empty()) {
+    reject("a test read", reply);
+  } else if (reply.starts_with("-ERR kvferry: warmup and levels routes")) {
+    fail(SideFailure::Permanent,
+         "it has a warmup or levels route, which lists only one child's keys; wait until the route "
+         "is removed, or give the address of a pool that has all keys");
   }
 }
 

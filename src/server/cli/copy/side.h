@@ -104,6 +104,7 @@ class Side {
   Layout read_layout();
   void probe_commands();
   void check_ring_mode();
+  void check_routes();
   void find_databases();
   void follow_redirects(CommandBatch& batch, std::size_t index, std::size_t bytes_max);
   void receive(CommandBatch::Answer& answer, std::size_t bytes_max);

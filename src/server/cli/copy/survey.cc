@@ -74,9 +74,15 @@ KeyCounts count_by_database(Side& side) {
   return counts;
 }
 
+/// A replica replaces all its keys when its primary restarts, and only its history shows that. A
+/// primary's history says nothing, because it also changes when the first replica connects.
 bool still_runs(const SurveyedServers::value_type& server, const SurveyedServers& now) {
   const auto found = now.find(server.first);
-  return found != now.end() && found->second.run == server.second.run;
+  if (found == now.end() || found->second.run != server.second.run) {
+    return false;
+  }
+  const bool is_replica = server.second.is_replica || found->second.is_replica;
+  return !is_replica || found->second.history == server.second.history;
 }
 
 }  // namespace
@@ -110,7 +116,12 @@ SurveyedServers survey_servers(Side& side) {
     if (!reply.starts_with('$')) {
       side.reject("INFO", reply);
     }
-    ServerFacts facts = read_server_facts(resp::bulk_of(reply).value_or(""));
+    const std::string_view info = resp::bulk_of(reply).value_or("");
+    // A replica that loads a snapshot has dropped its keys, but still reports its old history.
+    if (!side.is_kvferry() && resp::info_field(info, "loading") == "1") {
+      side.fail(SideFailure::Temporary, "it is loading its data");
+    }
+    ServerFacts facts = read_server_facts(info);
     if (facts.run.empty()) {
       // kvferry has no run id, but it cannot restart without closing the connection.
       facts.run = fmt::format("{} {}", side.node_name(node), side.generation());
@@ -141,6 +152,33 @@ Survey survey_side(Side& side) {
     }
   }
   return survey;
+}
+
+bool knows_all_histories(Side& side, const Survey& survey) {
+  if (!side.is_kvferry()) {
+    return true;
+  }
+  const std::string reply = side.call(0, {"INFO", "backends"});
+  if (!reply.starts_with('$')) {
+    side.reject("INFO", reply);
+  }
+  std::size_t primaries = 0;
+  for (std::string_view rest = resp::bulk_of(reply).value_or(""); !rest.empty();) {
+    const std::string_view line = topology::take_until(rest, '\n');
+    primaries += line.find(",role=master") == std::string_view::npos ? 0U : 1U;
+  }
+  std::size_t known = 0;
+  for (const auto& [name, facts] : survey.servers) {
+    if (facts.history.empty()) {
+      continue;
+    }
+    // A ring's node reports the history of its own store, and does not show the other nodes'.
+    if (!facts.is_backend) {
+      return false;
+    }
+    ++known;
+  }
+  return known == primaries;
 }
 
 bool has_restarted(const SurveyedServers& before, const SurveyedServers& now) {

@@ -44,7 +44,10 @@ SurveyedServers survey_servers(Side& side);
 /// Leaves the same database selected.
 Survey survey_side(Side& side);
 
-/// Whether a server of `before` has restarted or is gone.
+/// Whether the survey has the history of every primary that may hold keys of the side.
+bool knows_all_histories(Side& side, const Survey& survey);
+
+/// Whether a server of `before` has restarted, is gone, or now replicates another history.
 bool has_restarted(const SurveyedServers& before, const SurveyedServers& now);
 /// Whether the side has lost more than half of the keys that its restarted servers had.
 bool has_lost_keys_in_restart(const Survey& before, const Survey& now);
