@@ -17,7 +17,7 @@ struct RespCommandStats {
   base::Counter calls;
   base::Counter rejected;       // Refused without being forwarded.
   base::Counter failed;         // Answered with an error.
-  base::LazyHistogram latency;  // From parsing to the reply, of all calls.
+  base::LazyHistogram latency;  // From parsing to the reply, unless it failed without running.
 };
 
 /// Holds one row per command id, and a last one for unknown commands. The rows are allocated at the
@@ -51,7 +51,7 @@ class RespStats {
   ErrorCounts errors;
   base::Counter tracking_clients;
   base::Counter tracking_prefixes;  // Of clients in BCAST mode.
-  // They count only with RespOptions::store_db_base, where the servers also look up versions.
+  // They count only on the listener of a ring (RespOptions::is_ring).
   base::Counter hits;
   base::Counter misses;
 
