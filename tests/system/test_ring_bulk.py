@@ -22,10 +22,10 @@ def fill(ring: FaultyRing) -> None:
         client.ask(b"".join(request("HSET", "hash:%d" % number, "field", number) for number in range(HASHES)), b":1\r\n" * HASHES)
 
 
-def calls_of(ring: FaultyRing) -> collections.Counter[str]:
-    """Counts the commands that all stores have run."""
+def calls_of(nodes) -> collections.Counter[str]:
+    """Counts the commands that the nodes' stores have run."""
     calls: collections.Counter[str] = collections.Counter()
-    for node in ring.nodes:
+    for node in nodes:
         with node.store.client() as store:
             text = store.value("INFO", "commandstats").decode()
         calls.update({name: int(count) for name, count in re.findall(r"cmdstat_(\S+?):calls=(\d+)", text)})
@@ -38,16 +38,16 @@ def test_a_slow_refill_and_a_backup_need_few_listings_and_scripts(tmp_path):
         fill(ring.start_all())
         expected = ring.wait_equal()
         emptied = ring.others(ring.leader())[0]
-        before = calls_of(ring)
+        before = calls_of(ring.others(emptied))  # The restart of its store resets the counts of the third.
         ring.empty_store(emptied)
         ring.wait(lambda: ring.report(emptied)["records"] == KEYS, "the node has all keys again")
         ring.wait_healthy()
-        refilled = calls_of(ring)
+        refilled = calls_of(ring.nodes)
         # One listing of all segments takes at most one HGETALL for each key.
         assert (refilled - before)["hgetall"] <= 4 * KEYS
         assert (refilled - before)["eval"] < KEYS / 10
         assert "wrote %d keys" % KEYS in succeeds("backup", emptied, tmp_path / "backup")
-        assert (calls_of(ring) - refilled)["eval"] < KEYS / 10
+        assert (calls_of(ring.nodes) - refilled)["eval"] < KEYS / 10
         assert len(expected) == KEYS and ring.wait_equal() == expected
 
 
@@ -58,12 +58,14 @@ def test_only_an_operator_makes_a_node_compare_itself_with_a_recovering_one(tmp_
         emptied = ring.others(leader)[0]
         ring.kill(emptied)
         emptied.store.restart()
+        started_at = time.monotonic()
         ring.start(emptied, repair_rate="1kb")  # At this rate the refill outlasts the test.
         ring.wait_state(emptied, "recovering", seen_by=[leader])
 
         def age() -> float:
             return next(each["synced_age_seconds"] for each in ring.report(leader)["members"] if each["name"] == name_of(emptied))
 
+        ring.wait(lambda: age() < time.monotonic() - started_at, "the leader has completed the round that follows a reconnection")
         ring.wait(lambda: age() > 2, "the leader has left out ten rounds")
         asked_at = time.monotonic()
         assert ring.post(leader, "repair")[0] < 300

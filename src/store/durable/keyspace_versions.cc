@@ -136,7 +136,8 @@ void Keyspace::scan_segments(std::uint32_t first, std::uint32_t last, const Segm
            fail(Fault::Unreadable, "an item is malformed");
            return false;
          }
-         return has_expired(stored->item) || visit(parts->key, stored->item, version_in(*stored));
+         return visit(parts->key, stored->item,
+                      has_expired(stored->item) ? std::string_view() : version_in(*stored));
        });
 }
 

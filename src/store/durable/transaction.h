@@ -92,7 +92,8 @@ class Transaction {
   /// reads no item from the disk.
   virtual void scan_versions(std::uint32_t first, std::uint32_t last,
                              const RecordVisitor& visit) = 0;
-  /// Visits the items of those segments in the order of their hashes, with one scan.
+  /// Visits the items of those segments in the order of their hashes, with one scan. An expired one
+  /// is visited without its version, so that the visitor can limit the scan's work.
   virtual void scan_segments(std::uint32_t first, std::uint32_t last,
                              const SegmentVisitor& visit) = 0;
 

@@ -51,7 +51,7 @@ class DiskReplica {
   /// of key hashes.
   Listing list(std::uint32_t first, std::uint32_t last);
   /// Visits the values of those segments, with one scan in the order of their hashes. A value that
-  /// does not carry its version, such as a large one or one of layout 2, gets the zero version.
+  /// has expired, or lacks its version as large ones and those of layout 2 do, gets version zero.
   void walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit);
   /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
   ScanPage scan(std::string_view cursor);

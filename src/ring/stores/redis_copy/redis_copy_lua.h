@@ -100,8 +100,8 @@ if snapshot ~= '' and at == '' then call('UNLINK', key) end
 return {encoding, at, content})lua";
 
 /// It follows kLoadScript as the function `load`, and runs that for the keys from ARGV[11] on,
-/// until their contents have ARGV[10] bytes. The reply has one element for each, which is 0 for an
-/// error.
+/// until their contents have ARGV[10] bytes, with the same 32 more for each element. The reply has
+/// one element for each key, which is 0 for an error.
 inline constexpr std::string_view kLoadWaveScript = R"lua(
 local arguments, room, replies = {unpack(ARGV, 1, 9)}, tonumber(ARGV[10]), {}
 for i = 11, #ARGV do
@@ -109,7 +109,7 @@ for i = 11, #ARGV do
   local has_run, reply = pcall(load, arguments)
   replies[i - 10] = has_run and reply or 0
   local content = has_run and reply[3] or ''
-  for _, word in ipairs(type(content) == 'table' and content or {content}) do room = room - #word end
+  for _, word in ipairs(type(content) == 'table' and content or {content}) do room = room - #word - 32 end
   if room <= 0 then break end
 end
 return replies)lua";
