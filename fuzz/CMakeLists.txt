@@ -39,7 +39,7 @@ kvferry_fuzz_target(config_variables SOURCES config_variables_fuzz.cc DEPS confi
 kvferry_fuzz_target(convergence_report SOURCES convergence_report_fuzz.cc DEPS ring_node)
 kvferry_fuzz_target(convergence_codec SOURCES convergence_codec_fuzz.cc DEPS ring_model)
 set(simulated_ring cluster.cc commands.cc describe.cc fake_network.cc fake_store.cc fake_store_doubt.cc
-    fake_store_limits.cc fake_store_log.cc fake_store_pieces.cc machine.cc run.cc)
+    fake_store_limits.cc fake_store_log.cc fake_store_pieces.cc fake_store_sync.cc fake_store_waves.cc machine.cc run.cc)
 list(TRANSFORM simulated_ring PREPEND "${PROJECT_SOURCE_DIR}/tests/sim/convergence/")
 kvferry_fuzz_target(convergence_requests SOURCES convergence_requests_fuzz.cc ${simulated_ring} DEPS ring_engine)
 kvferry_batched(convergence_requests_fuzz)
