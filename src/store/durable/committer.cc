@@ -70,6 +70,13 @@ void Committer::start(Commit commit) {
   wakes_.notify_one();
 }
 
+void Committer::write_now(Commit commit) {
+  KVF_CHECK(is_idle_);
+  is_idle_ = false;
+  commit_ = std::move(commit);
+  write();
+}
+
 Commit Committer::take() {
   KVF_CHECK(is_done());
   is_done_.store(false, std::memory_order_relaxed);
@@ -87,17 +94,19 @@ void Committer::run() {
         return;
       }
     }
-    write_commit(commit_, directory_, shared_);
-    if (!commit_.error) {
-      finish_jobs(commit_.jobs);
-      commit_.jobs.clear();
-    }
-    {
-      const std::lock_guard lock(shared_.mutex);
-      is_done_.store(true, std::memory_order_release);
-    }
+    write();
     shared_.wakes_executor.notify_one();
   }
+}
+
+void Committer::write() {
+  write_commit(commit_, directory_, shared_);
+  if (!commit_.error) {
+    finish_jobs(commit_.jobs);
+    commit_.jobs.clear();
+  }
+  const std::lock_guard lock(shared_.mutex);
+  is_done_.store(true, std::memory_order_release);
 }
 
 }  // namespace kvferry::durable

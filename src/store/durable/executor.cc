@@ -16,6 +16,8 @@ constexpr std::string_view kJobTooLargeError =
 /// A group takes no further job beyond either limit, so a slow disk makes clients wait.
 constexpr std::size_t kGroupJobsMax = 8192;
 constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
+/// A replica's group below this size runs too briefly to gain from running beside a commit.
+constexpr std::size_t kDirectCommitBytesMax = std::size_t{32} << 10;
 /// The executor reads the clock again after this many jobs.
 constexpr std::size_t kJobsPerClockReading = 16;
 
@@ -405,7 +407,14 @@ void Executor::start_commit() {
   commit.jobs.swap(group_);
   group_.reserve(commit.jobs.size());
   upkeep_.account().begin_commit();
-  committer_.start(std::move(commit));
+  // All jobs of a replica come from one client, so its reads wait for an uncommitted job anyway.
+  // The executor then writes a small group itself, which saves two thread switches.
+  const bool is_small = has_writes && commit.batch->changes().size() < kDirectCommitBytesMax;
+  if (shared_.options.is_replica && is_small && !commit.jobs.empty() && waiting_.empty()) {
+    committer_.write_now(std::move(commit));
+  } else {
+    committer_.start(std::move(commit));
+  }
 }
 
 void Executor::settle_commit() {
