@@ -145,7 +145,7 @@ TEST_P(Refilling, WaitsUntilTheOnlyIntactReplicaHasTheUnorderedWrites) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(Refilling, WaitsUntilTheKeysOfAnotherOwnerAreHandedOver) {
+TEST_P(Refilling, WaitsUntilANewOwnerHasItsKeysButNotForAHandoverThatDamageStops) {
   DoubtStage stage(GetParam());
   Machine& newcomer = stage.cluster.add_machine(0, stage.node(1).node.rack);
   const std::size_t slow = newcomer.address.machine;
@@ -164,6 +164,13 @@ TEST_P(Refilling, WaitsUntilTheKeysOfAnotherOwnerAreHandedOver) {
   stage.run_for(Seconds(5));
   EXPECT_EQ(stage.refills(1), 0U);
   EXPECT_TRUE(stage.reports(1, "until it has handed its keys over"));
+
+  damage_blocks(stage.run, stage.node(1), {});
+  stage.hook = {};
+  stage.cluster.kill(newcomer);  // It would wait for the replies to its dropped requests.
+  stage.cluster.start(newcomer);
+  stage.await("the refill", [&] { return stage.refills(1) == 1; });
+  EXPECT_EQ(stage.finish(), "");
 }
 
 TEST_P(Refilling, AForcedOneCollectsTheKeysFromDamagedSourcesAndKeepsTheOldFiles) {

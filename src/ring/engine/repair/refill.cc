@@ -82,6 +82,21 @@ RefillSource Refill::describe(NodeId owner, const Range& range) const {
   return source;
 }
 
+/// Whether the new owners may still need the keys that this node hands over. Damage can make a
+/// handover fail for ever, so a damaged replica waits only until all of them follow the new log.
+bool Refill::is_needed_by_new_owners() const {
+  const bool is_damaged = node_.state.doubt().reason == DoubtReason::Damage;
+  return std::ranges::any_of(node_.layout().ranges(), [&](const Range& range) {
+    const auto may_lack_keys = [&](const Owner& owner) {
+      const RefillSource source = describe(owner.id, range);
+      const bool has_keys = source.is_current && !source.is_doubted;
+      return source.is_local && !(has_keys && logs_.is_followed_by(owner.id, range));
+    };
+    return range.places.overlaps(node_.state.get().outgoing) &&
+           (!is_damaged || std::ranges::any_of(range.owners, may_lack_keys));
+  });
+}
+
 RefillPlan Refill::plan() const {
   RefillPlan plan;
   std::vector<RefillSource> sources;
@@ -96,8 +111,7 @@ RefillPlan Refill::plan() const {
     // A closed store goes first, because the others wait for it.
     plan.add_range(node_.state.is_ready() ? node_.self() : 0, sources);
   }
-  // The new owners may still need the keys that this node hands over.
-  if (!node_.state.get().outgoing.empty() || node_.layout().owned().empty()) {
+  if (is_needed_by_new_owners() || node_.layout().owned().empty()) {
     return {.verdict = RefillPlan::Verdict::Wait, .is_dispensable = false};
   }
   if (node_.state.doubt().reason == DoubtReason::Damage && has_unversioned_buckets(node_)) {

@@ -42,6 +42,7 @@ class Refill {
 
  private:
   RefillSource describe(NodeId owner, const Range& range) const;
+  bool is_needed_by_new_owners() const;
   RefillPlan plan() const;
   bool have_sources_answered() const;
   base::SteadyTime due_at() const;
