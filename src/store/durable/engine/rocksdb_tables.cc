@@ -2,11 +2,13 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <thread>
 #include <type_traits>
 #include <unistd.h>
 #include <vector>
@@ -18,6 +20,9 @@
 
 namespace kvferry::durable {
 namespace {
+
+constexpr std::chrono::seconds kReaderWaitMax{5};
+constexpr std::chrono::milliseconds kReaderPollInterval{1};
 
 template <typename Object>
 using RocksPtr = std::unique_ptr<Object, void (*)(Object*)>;
@@ -342,6 +347,12 @@ base::Result<void> RocksTables::checkpoint(const std::string& path) {
 }
 
 void RocksTables::compact() {
+  // A reader that still has an earlier view would keep the dead data alive, and the store would
+  // then take that data for live. Only the engine's present view lasts, so the others end soon.
+  const auto deadline = std::chrono::steady_clock::now() + kReaderWaitMax;
+  while (property("rocksdb.num-snapshots") > 1 && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(kReaderPollInterval);
+  }
   constexpr unsigned char kRewriteLastLevelOnce = 3;  // RocksDB's kForceOptimized.
   const RocksPtr<rocksdb_compactoptions_t> options(api_.compactoptions_create(),
                                                    api_.compactoptions_destroy);

@@ -1,10 +1,13 @@
 #include "store/durable/engine/engine.h"
 
+#include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <map>
 #include <memory>
 #include <random>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -60,6 +63,25 @@ struct EngineTest : testing::Test {
   std::string first_file = folder.file("journal-0000000000000001.log");
   std::unique_ptr<Engine> engine;
 };
+
+TEST_F(EngineTest, ACompactionWaitsForAReaderOfTheDataThatItDrops) {
+  constexpr std::size_t kValueBytes = 500'000;
+  std::mt19937 random(1);
+  std::string value(kValueBytes, ' ');
+  std::ranges::generate(value, [&random] { return static_cast<char>(random()); });
+  put("k", value);
+  ASSERT_TRUE(engine->flush());
+  std::shared_ptr<const Snapshot> reader = engine->snapshot();
+  put("k", "small");
+  engine->start_compaction();
+  std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  EXPECT_TRUE(engine->is_compacting());
+  reader.reset();
+  while (engine->is_compacting()) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+  EXPECT_LT(engine->table_bytes(), kValueBytes);
+}
 
 TEST_F(EngineTest, SnapshotsKeepTheirDataAcrossWritesAndFlushes) {
   std::mt19937 random(1);
