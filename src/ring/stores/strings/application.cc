@@ -3,6 +3,17 @@
 #include <algorithm>
 
 namespace kvferry::convergence {
+namespace {
+
+bool replaces_values(const Effect& effect) {
+  return effect.kind == Effect::Kind::Overwrite && !effect.command.empty();
+}
+
+const EffectKey* sole_replaced_key(const Effect& effect) {
+  return replaces_values(effect) && effect.keys.size() == 1 ? &effect.keys.front() : nullptr;
+}
+
+}  // namespace
 
 void StringApplication::run_text(Items& items) {
   planner_.plan(text_, std::nullopt, false);
@@ -66,8 +77,8 @@ LogApplied StringApplication::run(Items& items) {
     }
     const Effect& effect = at.element();
     Expiry expiry = kAbsent;
-    const bool replaces = effect.kind == Effect::Kind::Overwrite && !effect.command.empty();
-    items.begin_effect(replaces && effect.keys.size() == 1 ? &effect.keys.front() : nullptr);
+    const bool replaces = replaces_values(effect);
+    items.begin_effect(sole_replaced_key(effect));
     const bool is_same = run_commands(effect, items, expiry) &&
                          (replaces || std::ranges::none_of(effect.keys, is_missed));
     if (!is_same) {
