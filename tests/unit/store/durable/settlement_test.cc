@@ -397,6 +397,8 @@ TEST_P(SettlementTest, AFailedCommitIsUndoneAlthoughLaterJobsHaveRemovedItsItem)
   syncs_fail = true;
   submit([](Transaction& transaction) {
     transaction.put_item("k", {.value = "1"});
+    // Only a large group is committed beside the next jobs.
+    transaction.put_item("large", {.value = std::string(100'000, 'x')});
     if (GetParam()) {
       transaction.set_version("k", "failed");
     }
