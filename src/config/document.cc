@@ -25,12 +25,13 @@ constexpr std::string_view kHead = R"(# Configuration
 - `kvferry config convert -c FILE` rewrites a file in kvferry's dialect.
 
 `check` also reads secrets and certificates, runs Lua scripts and resolves the listeners' host names, but binds no address and contacts no server.
-A missing secret, ring key or script, or a name that does not resolve, is only warning W48, so that a build machine can check a server's files.
+It only warns (W48) if a secret, a script or a ring's private key is missing, or a name does not resolve, so that a build machine can check a server's files.
 On the server, run `check --strict` with the service's user, directory and environment.
 
 ## Shape of a file
 
-A file is one mapping. The key `kvferry` holds the process's settings, and every other key names a pool.
+A file is one mapping. The entry `kvferry` holds the process's settings, and every other entry is a pool. The headings below and
+kvferry's messages call a setting a key, as YAML does.
 
 ```yaml
 cache:
@@ -47,10 +48,10 @@ cache:
 
 ## Kinds of pool
 
-Every pool takes [twemproxy's keys](#keys-of-a-pool-that-twemproxy-has) and [the general keys](#keys-for-every-pool), although a store has no use
-for those about servers. A [ring node](#ring-node) has keys of its own.
+Every pool takes [twemproxy's settings](#keys-of-a-pool-that-twemproxy-has) and [the general settings](#keys-for-every-pool), although a store has no use
+for those about servers. A [ring node](#ring-node) has settings of its own.
 
-| kind | `protocol` | further keys |
+| kind | `protocol` | further settings |
 |---|---|---|
 | memcached servers | `memcache` | [servers](#keys-for-pools-of-servers) |
 | Redis servers | `redis` | [servers](#keys-for-pools-of-servers), [Redis clients](#keys-for-redis-clients), [Redis servers](#keys-for-redis-servers) |
@@ -62,9 +63,9 @@ for those about servers. A [ring node](#ring-node) has keys of its own.
 
 ## Dialects
 
-A pool's dialect sets its defaults. Unless `dialect:` names it, it is
+A pool's dialect sets its defaults. Unless `dialect:` names it, the dialect is
 
-- `dynomite` if the pool has a key that only Dynomite has, which makes it the file's one [ring node](ring.md);
+- `dynomite` if the pool has a setting that only Dynomite has, such as `dyn_listen`, which makes it the file's one [ring node](ring.md);
 - `kvferry` if the pool has `protocol:`;
 - `nutcracker` otherwise.
 
@@ -74,7 +75,7 @@ number that twemproxy accepts, with a warning.
 ## Values
 
 A file is one YAML 1.2 document of at most 1 MiB and 64 levels. Anchors and aliases work; tags, merge keys and indentation by tabs do not.
-`yes` is not a boolean, and `1e3` is not a number. Duplicate, empty and unknown keys are errors.
+`yes` is not a boolean, and `1e3` is not a number. Duplicate, empty and unknown settings are errors.
 
 Configuration, password, user, seed and script files may be UTF-8, or UTF-16 with a byte order mark, with LF, CRLF or CR line ends.
 Empty lines around a secret in a file are ignored, but spaces on its line count.
@@ -88,7 +89,7 @@ Empty lines around a secret in a file are ignored, but spaces on its line count.
 | duration | `0`, or numbers with the units `us`, `ms`, `s`, `m`, `h` and `d`: `250ms`, `0.5s`, `1h30m` |
 | size | bytes, or a number with a unit: `16kb`, `512M`, `1Gi`, `1.5GiB`. Every unit is a power of 1024. |
 | address | `host:port`, `[v6]:port`, `/path`, `/path 0660`; a listener binds a host name's first address |
-| route | a pool name, or a mapping with one key: `{failover: {children: [a, b]}}` |
+| route | a pool name, or a mapping with one entry: `{failover: {children: [a, b]}}` |
 | server | `host:port:weight [name]` or `/path:weight [name]`. The unique name determines key placement, and defaults to the address (without the port if it is 11211). `redis://host:port` and `memcached://host:port` work too, and `rediss://` in a pool with `tls`. |
 | secret | text of up to 512 bytes, or `file:/path` or `env:NAME` with up to 16 KiB; only `config convert` prints it |
 
@@ -121,7 +122,7 @@ cache:
 | `${NAME:-text}` | the variable, or else `text`, which may be empty and ends at the first `}` |
 | `$${` | a literal `${` |
 
-kvferry expands values after parsing, so a variable cannot add a key or a list entry. Quote variables inside `[ ]` or `{ }`. A variable may
+kvferry expands values after parsing, so a variable cannot add a setting or a list entry. Quote variables inside `[ ]` or `{ }`. A variable may
 contain no control characters, and spaces only if it is the whole value. `config show` prints the results; `config convert` refuses such a file.
 )";
 
@@ -138,40 +139,40 @@ redis.yml:7:12: error: pool 'beta': 'timeout' must be a number of milliseconds f
 ```
 
 `kvferry check --json FILE` prints an array of objects with file, line, column, severity, code, pool, key, message and hint.
-Messages show `***` for passwords and the values of unknown keys, and identify a user's invalid rule by its position.
+Messages show `***` for passwords and the values of unknown settings, and identify a user's invalid rule by its position.
 
 | code | cause |
 |---|---|
 | E-yaml | invalid or unsupported YAML |
 | E-root | the file is not a mapping of pools |
-| E-unknown | unknown or misplaced key |
-| E-dialect | key of another dialect |
-| E-dup | duplicate key, pool, address or server name |
-| E-empty | key without a value |
+| E-unknown | unknown or misplaced setting |
+| E-dialect | setting of another dialect |
+| E-dup | duplicate setting, pool, address or server name |
+| E-empty | setting without a value |
 | E-bool, E-num, E-enum, E-tag, E-list, E-type | value of the wrong type |
 | E-range | value out of range, or contradicting another |
 | E-addr, E-server, E-weight | invalid address or server |
 | E-token, E-seed | invalid token or seed of a ring |
-| E-missing | missing required key |
-| E-unsupported | key or value that this version lacks |
+| E-missing | missing required setting |
+| E-unsupported | setting or value that this version lacks |
 | E-acl | invalid user rule |
 | E-env | unset or unusable variable, or malformed `${` |
 | E-file | unreadable file |
 | E-lua | script that fails to load or configure (`check` only) |
 | E-tls | unusable certificate, key, CA or cipher list |
 | W10 | weight too small to receive keys |
-| W11 | ketama shares more than 20% off the weights |
+| W11 | ketama gives a server a share that is more than 20% off its weight |
 | W12 | no-break space, typographic quote or similar character outside a comment; route with a doubtful number of children |
 | W13 | clamped value in a nutcracker pool |
 | W14 | skipped `.yaml` or `.YML` file in a configuration directory |
-| W15 | key that other settings make ineffective |
-| W16 | hash too narrow for a ring, such as `crc32` with `ketama`; one server gets nearly all keys |
+| W15 | setting that others make ineffective |
+| W16 | hash too narrow for its distribution, such as `crc32` with `ketama`; one server gets nearly all keys |
 | W17 | `modula` or `jump` with servers from DNS |
 | W18 | `zone` without a read policy that uses it, or a zone or pattern that matches no server |
 | W21 | quorum in a datacenter with one rack |
 | W22 | hash with which Dynomite's C nodes place keys differently |
 | W23 | unchecked peer certificates, or invalid tracing settings of a ring node |
-| W24 | ring key that other settings make ineffective |
+| W24 | setting of a ring node that others make ineffective |
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |
 | W27 | `durable` in a ring whose file does not mention `convergence` |
@@ -195,7 +196,7 @@ Messages show `***` for passwords and the values of unknown keys, and identify a
 | N01 | `client_connections` applies, unlike in twemproxy |
 | N02 | no `timeout`, so a silent server blocks its clients forever |
 | N03 | old name of a ring's distribution |
-| N04 | key that is accepted without effect |
+| N04 | setting that is accepted without effect |
 )";
 
 /// Some keys are read as text and parsed by their setters. Returns the type that a user writes.
@@ -291,7 +292,8 @@ std::string row(const KeyInfo& info) {
                      info.doc);
 }
 
-constexpr std::string_view kTableHead = "| key | type | default | meaning |\n|---|---|---|---|\n";
+constexpr std::string_view kTableHead =
+    "| setting | type | default | meaning |\n|---|---|---|---|\n";
 
 std::string route_kinds_table() {
   std::string out = "\n| route | what it does |\n|---|---|\n";
@@ -308,7 +310,7 @@ std::string configuration_document() {
   bool has_route_table = false;
   for (const KeySection& section : key_sections()) {
     if (!section.is_route) {
-      out += fmt::format("\n## {}\n\nThese keys go {}.{}{}\n\n{}", section.title, section.place,
+      out += fmt::format("\n## {}\n\nThese settings go {}.{}{}\n\n{}", section.title, section.place,
                          section.note.empty() ? "" : " ", section.note, kTableHead);
     } else if (!std::exchange(has_route_table, true)) {
       out += route_kinds_table();

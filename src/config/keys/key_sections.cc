@@ -25,8 +25,8 @@ constexpr std::string_view kRoutesNote =
 nested; see [routes.md](routes.md), [examples/routes.yml](../examples/routes.yml) and, for Redis, [these rules](routes.md#routes-for-redis). The embedded store serves both protocols.
 
 A multi-key `get` stays batched if one pool has all its keys, and is otherwise sent key by key. Routes buffer whole values, and refuse
-keyless commands such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the entry's
-name and the key prefix.)";
+memcached's keyless commands, such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the
+entry's name and the key prefix.)";
 
 constexpr std::string_view kConvergenceNote =
     R"(They need `convergence: on`. Changing one then needs a restart, as does changing a bucket type's
@@ -80,7 +80,8 @@ std::vector<KeySection> pool_sections() {
        "They keep twemproxy's names and meanings.", infos_where(pool_keys(), is_inherited),
        KeyHome::Pool},
       {"Keys for every pool", "in a pool",
-       "Like the keys below, they also work in nutcracker pools, but twemproxy does not know them.",
+       "Like the settings below, they also work in nutcracker pools, but twemproxy does not know "
+       "them.",
        general_pool_infos(is_for_every_pool), KeyHome::Pool},
       {"Keys for pools of servers", "in a pool", "It must have memcached or Redis servers.",
        general_pool_infos(is_for_servers), KeyHome::Pool},
@@ -91,8 +92,8 @@ std::vector<KeySection> pool_sections() {
       {"Keys for Redis servers", "in a pool", "It must be a Redis pool.",
        own_pool_infos(Scope::RedisServers, Scope::RedisServers), KeyHome::Pool},
       {"Keys for pools with replicas", "in a pool",
-       "It must follow a Redis Cluster or Sentinel, or have `groups`. Only the first two take "
-       "`rewrite` and `allow_nodes`.",
+       "It must follow a Redis Cluster or Sentinel, or have `groups`. Only cluster and Sentinel "
+       "pools take `rewrite` and `allow_nodes`.",
        own_pool_infos(Scope::Replicated, Scope::Announcing), KeyHome::Pool},
       {"Keys for Redis Cluster", "in a pool", "It must have `protocol: redis_cluster`.",
        own_pool_infos(Scope::Cluster, Scope::Cluster), KeyHome::Pool},
@@ -101,7 +102,7 @@ std::vector<KeySection> pool_sections() {
       {"Keys for groups", "in a pool", "It must have `protocol: redis`.",
        own_pool_infos(Scope::Groups, Scope::Groups), KeyHome::Pool},
       {"Groups and masters", "in an entry of `groups`",
-       "An entry of `masters` may have the first two.", group_key_infos()},
+       "An entry of `masters` may have `name` and `weight`.", group_key_infos()},
       {"Server credentials", "in an entry of `server_credentials`",
        "A server uses the first entry that matches it; see "
        "[security.md](security.md#logging-in-to-the-servers).",
@@ -153,7 +154,8 @@ std::vector<KeySection> ring_sections() {
   const auto converges = [](const KeyInfo& info) { return has_key(convergence_keys(), info.name); };
   return {
       {"Ring node", "in a ring node",
-       "A [ring node](ring.md) is a top-level mapping with a key that only Dynomite has.",
+       "A [ring node](ring.md) is a top-level mapping with a setting that only Dynomite has, such "
+       "as `dyn_listen`.",
        infos_where(node_keys(), [&](const KeyInfo& info) { return !converges(info); }),
        KeyHome::RingNode},
       {"Convergence", "in a ring node", kConvergenceNote, infos_where(node_keys(), converges),

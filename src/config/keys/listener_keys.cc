@@ -51,8 +51,9 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "that of the pool; auto for protocol: store",
-      .doc = "Client protocol. `auto`, for the embedded store only, chooses Redis if a client "
-             "begins with `*` or `PING`.",
+      .doc =
+          "Client protocol. `auto`, only for a cache or a durable store, chooses Redis if a client "
+          "begins with `*` or `PING`.",
       .choices = kListenerProtocolWords},
      kField<ListenerDraft, &ListenerOptions::protocol>},
     {{.name = "allow", .type = ValueType::List, .doc = "Additions to the pool's list."},

@@ -68,7 +68,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .type = ValueType::Int,
       .most = kMillion,
       .default_text = "0",
-      .doc = "Maximum clients per listener; 0 is unlimited. twemproxy ignores this key.",
+      .doc = "Maximum clients per listener; 0 is unlimited. twemproxy ignores this setting.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) {
         pool.max_clients = to_u32(value);
@@ -218,8 +218,8 @@ constexpr Key<Pool> kOurKeys[] = {
     {{.name = "protocol",
       .type = ValueType::Enum,
       .default_text = "memcache",
-      .doc =
-          "Kind of servers. `valkey` means the same as `redis`, and `store` is the embedded store.",
+      .doc = "Kind of servers. `valkey` means the same as `redis`, and `store` is kvferry's own "
+             "cache or durable store.",
       .choices = kProtocolWords,
       .later_choices = kLaterProtocolWords},
      {read_protocol,

@@ -117,8 +117,8 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "workers",
       .type = ValueType::Text,
       .default_text = "auto",
-      .doc = "Worker threads: 1 to 256, or `auto` for one per CPU within the cgroup quota. Each "
-             "needs 2mb of `memory_limit`."},
+      .doc = "Worker threads: 1 to 256, or `auto` for one per CPU within the cgroup quota, and at "
+             "most one per 4mb of `memory_limit`. Each uses 2mb to 4mb of that limit."},
      {set_workers,
       [](const Process& process, const Writer& writer) {
         return process.workers == 0 ? yaml_plain("auto") : writer.value(process.workers);
@@ -162,7 +162,7 @@ constexpr Key<Process> kProcessKeys[] = {
       }}},
     {{.name = "admin",
       .type = ValueType::Mapping,
-      .doc = "The [admin server](#admin), which is off without this key."},
+      .doc = "The [admin server](#admin), which is off without this setting."},
      {set_admin, write_admin}},
     {{.name = "store", .type = ValueType::Mapping, .doc = "See [Store](#store)."},
      {set_store,
@@ -318,7 +318,7 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
       .type = ValueType::Bytes,
       .least = kKilobyte,
       .most = kGigabyte,
-      .doc = "Largest item, which is a key, its value and 12 bytes. Without this key, it is 1mb in "
+      .doc = "Largest item, which is a key, its value and 12 bytes. By default, it is 1mb in "
              "the cache, and 32mb in a durable store or a ring of them."},
      {[](StoreOptions& store, const Value& value, Reader& /*reader*/) {
         store_value(value, store.item_bytes_max);

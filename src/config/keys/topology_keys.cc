@@ -254,7 +254,7 @@ constexpr Key<ReadOptions> kReadKeys[] = {
     {{.name = "policy",
       .type = ValueType::Enum,
       .default_text = "priority",
-      .doc = "Read policy. The other keys need `priority`.",
+      .doc = "Read policy. The other settings need `priority`.",
       .choices = kReadWords},
      kField<ReadOptions, &ReadOptions::policy>},
     {{.name = "primary",

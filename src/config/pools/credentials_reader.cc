@@ -42,7 +42,8 @@ constexpr Key<CredentialsConfig> kCredentialsKeys[] = {
       .type = ValueType::Mapping,
       .default_text = "the pool's",
       .hint = "write a mapping such as tls: {cert: FILE, key: FILE}",
-      .doc = "[TLS to these servers](#tls-to-servers). Omitted keys come from the pool's `tls`."},
+      .doc =
+          "[TLS to these servers](#tls-to-servers). Omitted settings come from the pool's `tls`."},
      {[](CredentialsConfig& entry, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Client, reader, entry.tls);
       },

@@ -337,7 +337,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Int,
       .most = kMillion,
       .default_text = "0",
-      .doc = "Maximum clients; 0 is unlimited. Dynomite ignores this key."},
+      .doc = "Maximum clients; 0 is unlimited. Dynomite ignores this setting."},
      {[](NodeDraft& draft, const Value& value, Reader& reader) {
         config(draft).clients_max = to_u32(value);
         note_client_connections(value, reader);

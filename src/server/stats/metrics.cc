@@ -491,9 +491,9 @@ constexpr auto kRouteMetrics = metric_table<MetricSources>(
     {.section = "Routes", .key = "routes"},
     {{[](const MetricSources& s) { return parts_of(s.registry.route_counts()); }, admin::kEachPart,
       "kvferry_route_events_total",
-      "Failover retries and rate-limited requests by `stats_name`, which takes `_hits` and "
-      "`_misses` for near caches, `_joined` for coalescing, and `_moved` and `_move_done` for "
-      "a warm-up with `move`",
+      "Failover retries and rate-limited requests, by the route's `stats_name`. Near caches append "
+      "`_hits` and `_misses` to that name, coalescing appends `_joined`, and a warm-up with `move` "
+      "appends `_moved` and `_move_done`",
       "name"}});
 
 constexpr auto kNearCacheMetrics = metric_table<MetricSources>(
