@@ -225,6 +225,20 @@ def test_a_replica_is_not_copied_over_its_primary_even_if_no_message_reaches_it(
     assert "copied 1 key" in copy(reader, unrelated, "--replace")
 
 
+def test_a_ring_nodes_own_server_and_a_sentinel_are_refused_with_the_right_port(sides):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
+    send(source, *strings(3))
+    send(ring, ("SET", "own", 1))
+    for database in ("", "/0"):
+        refusal = copy(url(source, database=database), url(ring.nodes[0].store, database=database), "--replace", status=1)
+        assert "of a ring's node" in refusal and "client port" in refusal
+    assert send(ring, ("KEYS", "*")) == [[b"own"]]
+    sentinel_port = free_port()
+    sides.ring(racks={"dc/a": 1}, sentinel_listen="127.0.0.1:%d" % sentinel_port)
+    # The port turns clients away until the ring has a leader.
+    wait_for(lambda: "Sentinel's port" in copy(source, sentinel_port, status=1), 60, "the copy names the port's kind")
+
+
 def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides):
     warm, cold, other = sides.server(), sides.server(), sides.server()
     pools = "".join("%s:\n  protocol: redis\n  servers: [%s]\n" % pair for pair in [("old", warm.address), ("new", cold.address)])

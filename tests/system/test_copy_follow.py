@@ -7,10 +7,11 @@ import signal
 import pytest
 
 from support.copy_sides import Relay, Sides
-from support.copying import (FOLLOWS, LIBRARY, Copying, Writer, assert_same, contents, copy, every_type, send,
-                             strings, url)
+from support.copying import (FOLLOWS, LIBRARY, Copying, Writer, assert_same, connect, contents, copy, every_type,
+                             send, strings, url)
 from support.frameworks import JobQueue
 from support.process import IS_SANITIZED, wait_for
+from support.redis import request
 from support.redis_cluster import RedisCluster
 
 DURABLE = ("--appendonly", "yes", "--appendfsync", "always")
@@ -149,6 +150,17 @@ def test_a_replica_whose_primary_restarts_empty_does_not_empty_the_target(sides,
     primary.restart()
     assert "it or its primary has restarted, and has only 0" in copying.end(1)
     assert_same(expected, contents(target))
+
+
+@pytest.mark.parametrize("kind", ["server", "ring"])
+def test_a_forgotten_idle_worker_is_reported(sides, follow, kind):
+    source, target = sides.server() if kind == "server" else sides.ring(racks={"dc/a": 1}), sides.server()
+    send(source, *strings(3))
+    assert "blocked" not in follow(source, target).finish()
+    with connect(source) as worker:
+        worker.send(request("BRPOP", "jobs", 0))
+        wait_for(lambda: b"blocked_clients:1\r" in send(source, ("INFO",))[0], 60, "the worker waits")
+        assert "warning: the source still has 1 blocked client," in follow(source, target, "--replace").finish()
 
 
 def test_an_outage_of_the_target_is_no_restart_of_the_source(sides, follow):

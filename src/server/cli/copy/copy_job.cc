@@ -43,6 +43,7 @@ class CopyJob {
     for (;;) {
       CopyVerdict verdict = options_.follows ? follow() : copy_once();
       if (mirror_.is_sound()) {
+        warn_of_blocked_clients();
         return verdict;
       }
       if (const std::string cause = reconnect(); !cause.empty()) {
@@ -206,6 +207,16 @@ class CopyJob {
     }
     line_.print("copy: both sides answer again, so a new pass begins");
     return {};
+  }
+
+  /// An idle worker of a job queue writes nothing, so no comparison can reveal it.
+  void warn_of_blocked_clients() {
+    if (const std::uint64_t count = mirror_.blocked_on_source(); count != 0) {
+      line_.print(fmt::format(
+          "warning: the source still has {}, such as idle workers of a job queue. Stop them before "
+          "you use the target, or scheduled jobs will run on both sides.",
+          counted_text(count, "blocked client", "blocked clients")));
+    }
   }
 
   bool is_clean(const PassProgress& pass) const {

@@ -64,6 +64,11 @@ std::string Mirror::connect() {
 }
 
 std::string Mirror::check_content(bool may_replace) {
+  if (is_ring_store(target_, of_target_)) {
+    return "the target is the Redis server of a ring's node, which would erase the copied keys; "
+           "give the node's client port, such as 8102. If no ring uses the server any more, empty "
+           "it with FLUSHALL";
+  }
   const std::string keys = contents_text(target_keys(), 0);
   if (of_source_.keys.empty() && !of_target_.keys.empty()) {
     return fmt::format(

@@ -60,6 +60,7 @@ class Mirror {
   const Side& target() const noexcept { return target_; }
   ChangeFeed& feed() noexcept { return feed_; }
   bool is_source_replica() const;
+  std::uint64_t blocked_on_source() const { return count_blocked_clients(of_source_); }
   std::uint64_t target_keys() const { return total_of(of_target_.keys); }
   std::uint64_t libraries() const noexcept { return libraries_; }
   std::uint64_t deleted_keys() const noexcept { return copier_.deleted_keys(); }

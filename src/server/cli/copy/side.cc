@@ -75,7 +75,10 @@ void Side::connect() {
   awaits_replies_ = false;
   const std::string reply = reach_any_node();
   const std::string_view info = resp::bulk_of(reply).value_or("");
-  if (info.find("# Keyspace") == std::string_view::npos) {
+  if (info.find("# Sentinel") != std::string_view::npos) {
+    fail(SideFailure::Permanent,
+         "it is a Sentinel's port; give the address of the primary, or a ring node's client port");
+  } else if (info.find("# Keyspace") == std::string_view::npos) {
     reject("INFO, which must have a Keyspace section", reply);
   }
   is_kvferry_ = resp::bulk_of(call(0, {"INFO", "pools"})).value_or("").starts_with("# Pools");

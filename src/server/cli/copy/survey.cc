@@ -7,6 +7,7 @@
 #include "core/base/number_text.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "proxy/topology/reply_value.h"
+#include "ring/stores/redis_identity/redis_state_key.h"
 
 namespace kvferry::cli {
 namespace {
@@ -101,6 +102,7 @@ ServerFacts read_server_facts(std::string_view info) {
                     .history = std::string(field("master_replid")),
                     .keys = read_keyspace(info),
                     .evictions = base::leading_number(field("evicted_keys")),
+                    .blocked_clients = base::leading_number(field("blocked_clients")),
                     .is_replica = field("role") == "slave"};
   if (const std::string_view changes = field("rdb_changes_since_last_save"); !changes.empty()) {
     facts.writes = fmt::format("{} {} {} {}", changes, field("rdb_last_save_time"),
@@ -179,6 +181,26 @@ bool knows_all_histories(Side& side, const Survey& survey) {
     ++known;
   }
   return known == primaries;
+}
+
+/// The node's state may be in any database, also in one that the URL leaves out.
+bool is_ring_store(const Side& side, const Survey& survey) {
+  if (side.is_kvferry() || side.is_cluster_node() || survey.servers.empty()) {
+    return false;
+  }
+  RedisConnection connection = side.open_connection(0);
+  return std::ranges::any_of(survey.servers.begin()->second.keys, [&](const auto& database) {
+    connection.call({"SELECT", std::to_string(database.first)});
+    return resp::integer_of(connection.call({"EXISTS", convergence::kStateKey})) == 1;
+  });
+}
+
+std::uint64_t count_blocked_clients(const Survey& survey) {
+  std::uint64_t count = 0;
+  for (const auto& [name, facts] : survey.servers) {
+    count += facts.is_backend ? 0 : facts.blocked_clients;
+  }
+  return count;
 }
 
 bool has_restarted(const SurveyedServers& before, const SurveyedServers& now) {

@@ -24,6 +24,7 @@ struct ServerFacts {
   std::string writes{};   // It changes with each write, but also with each snapshot.
   KeyCounts keys{};
   std::uint64_t evictions = 0;
+  std::uint64_t blocked_clients = 0;
   bool is_replica = false;
   /// The server is behind a kvferry process, where it may belong to the pool of another listener.
   bool is_backend = false;
@@ -46,6 +47,11 @@ Survey survey_side(Side& side);
 
 /// Whether the survey has the history of every primary that may hold keys of the side.
 bool knows_all_histories(Side& side, const Survey& survey);
+
+/// Whether the side is the Redis server of a ring's node, which that node alone may write.
+bool is_ring_store(const Side& side, const Survey& survey);
+/// Counts the side's own clients that wait in a blocking command.
+std::uint64_t count_blocked_clients(const Survey& survey);
 
 /// Whether a server of `before` has restarted, is gone, or now replicates another history.
 bool has_restarted(const SurveyedServers& before, const SurveyedServers& now);
