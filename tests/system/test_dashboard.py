@@ -214,7 +214,7 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
         ring.fill(first, 20)
         page.driver.get(first.admin.url)
         page.wait(lambda: [row["State"] for row in page.rows("#ring").values()] == ["serving"] * 3, "all nodes serve")
-        page.wait(lambda: page.rows("#ring")[name_of(third)]["Behind"].endswith(" s"), "the third node has been compared")
+        page.wait(lambda: page.rows("#ring")[name_of(third)]["Repaired"].endswith(" s"), "the third node has been compared")
         ring.take_down(third)
 
         def is_behind():
@@ -224,8 +224,8 @@ def test_a_ring_shows_how_far_a_failed_node_is_behind(page, tmp_path, engine):
 
         page.wait(is_behind, "the failed node falls behind")
         rows = page.rows("#ring")
-        assert seconds_of(rows.pop(name_of(third))["Behind"]) > 1
-        assert [row["Behind"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
+        assert seconds_of(rows.pop(name_of(third))["Repaired"]) > 1
+        assert [row["Repaired"] for row in rows.values()] == ["–", "–"], "the healthy nodes are not behind"
         assert "1 of 3 ring nodes cannot serve" in page.text("#banners")
         check_first_screen(page, "#ring tbody tr", name_of(third))
         assert page.rows("#ring")["dc/a/0 (this node)"]["Address"] == first.address
@@ -245,7 +245,7 @@ def test_a_node_without_its_store_does_not_show_its_peers_as_behind(page, tmp_pa
         first.store.kill()
         page.wait_text("#ring", "store down")
         rows = page.rows("#ring")
-        assert [rows[name_of(peer)][title] for peer in peers for title in ("Compared", "Behind")] == ["–"] * 4
+        assert [rows[name_of(peer)][title] for peer in peers for title in ("Compared", "Repaired")] == ["–"] * 4
         check_first_screen(page, "#stores .badge", "down")
         assert "Pools and backends" not in page.texts("h2") and "not healthy" not in page.text("#banners")
 

@@ -45,8 +45,8 @@ std::string clock_cell(double offset_seconds) {
 
 /// A member's age counts from its last repair round with all its peers, so it grows on every
 /// healthy member while one peer cannot take part.
-std::string behind_cell(const convergence::MemberReport& member,
-                        const convergence::Report& report) {
+std::string repaired_cell(const convergence::MemberReport& member,
+                          const convergence::Report& report) {
   const auto takes_part = [](const convergence::MemberReport& other) {
     return other.condition == Condition::Serving || other.condition == Condition::Left;
   };
@@ -61,7 +61,7 @@ TableRow row_of(const convergence::MemberReport& member, const convergence::Repo
   return {base::terminal_safe(member.name) + (member.is_self ? " *" : ""),
           member.address.empty() ? "-" : base::terminal_safe(member.address),
           std::string(name_of(member.condition)),
-          behind_cell(member, report),
+          repaired_cell(member, report),
           age_cell(member.synced_age_seconds),
           reports ? std::to_string(member.records) : "-",
           member.hint_bytes == 0 ? "-" : size_text(member.hint_bytes),
@@ -70,7 +70,7 @@ TableRow row_of(const convergence::MemberReport& member, const convergence::Repo
 
 std::string member_table(const convergence::Report& report) {
   std::vector<TableRow> rows = {
-      {"NODE", "ADDRESS", "STATE", "BEHIND", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
+      {"NODE", "ADDRESS", "STATE", "REPAIRED", "COMPARED", "RECORDS", "HINTS", "CLOCK"}};
   for (const convergence::MemberReport& member : report.members) {
     rows.push_back(row_of(member, report));
   }
@@ -166,9 +166,9 @@ std::string ranges_text(const convergence::Report& report) {
   }
   std::vector<TableRow> rows = {{"RANGE", "TERM", "LEADER", "FOLLOWERS (ENTRIES BEHIND)"}};
   for (const RangeReport* range : shown) {
-    rows.push_back({base::terminal_safe(range->name) + (range->is_own ? " *" : ""),
-                    std::to_string(range->term), leader_cell(*range),
-                    followers_cell(*range, report)});
+    const std::string name = report.ranges.size() == 1 ? "all" : base::terminal_safe(range->name);
+    rows.push_back({name + (range->is_own ? " *" : ""), std::to_string(range->term),
+                    leader_cell(*range), followers_cell(*range, report)});
   }
   return table_text(rows, "<><<") + omitted;
 }

@@ -21,10 +21,10 @@ Report healthy_report() {
 
 TEST(RingStatus, ListsTheMembersAndThenWhatBlocksTheNode) {
   EXPECT_EQ(status_text(ring::make_report_sample()),
-            "NODE       ADDRESS        STATE       BEHIND  COMPARED  RECORDS    HINTS   CLOCK\n"
-            "dc1/a/0 *  10.0.0.1:8101  recovering       -         -      101        -       -\n"
-            "dc1/b/0    10.0.0.2:8101  serving          -     4.5 s      102        -  -0.1 s\n"
-            "dc1/c/0    -              down             -         -        -  2.0 KiB       -\n"
+            "NODE       ADDRESS        STATE       REPAIRED  COMPARED  RECORDS    HINTS   CLOCK\n"
+            "dc1/a/0 *  10.0.0.1:8101  recovering         -         -      101        -       -\n"
+            "dc1/b/0    10.0.0.2:8101  serving            -     4.5 s      102        -  -0.1 s\n"
+            "dc1/c/0    -              down               -         -        -  2.0 KiB       -\n"
             "\n"
             "RANGE  TERM  LEADER   FOLLOWERS (ENTRIES BEHIND)\n"
             "0 *      11  dc1/b/0  dc1/a/0 copying (12), dc1/c/0 down (13)\n"
