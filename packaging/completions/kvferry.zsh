@@ -87,7 +87,7 @@ _kvferry() {
     '--data-dir[directory of a durable store]:directory:_files -/' \
     '--password-file[file with the password of the store]:file:_files' \
     '--admin[address of the dashboard and metrics]:address:' \
-    '--memory[memory of the embedded store]:size:' \
+    '--memory[memory of the cache or durable store]:size:' \
     '--workers[worker threads]:count:' \
     '--io[I/O engine]:engine:(auto uring epoll)' \
     {-t,--test-conf}'[check the configuration and exit]' \

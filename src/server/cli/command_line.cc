@@ -58,7 +58,7 @@ constexpr const char* kUsage =
     "                         serve only Redis clients with this password, by default on port "
     "6379\n"
     "      --admin ADDRESS     serve the dashboard and metrics there, e.g. 127.0.0.1:9115\n"
-    "      --memory SIZE      memory of the embedded store, e.g. 256mb (64mb)\n"
+    "      --memory SIZE      memory of the cache or durable store, e.g. 256mb (64mb)\n"
     "      --workers N        worker threads (one per CPU)\n"
     "      --io ENGINE        auto, uring or epoll (auto)\n"
     "  -t, --test-conf        check the configuration, then exit\n"
