@@ -32,8 +32,8 @@ KEYS_PER_COMMAND = 1000
 COMMANDS_IN_FLIGHT = 4
 STEP_SECONDS_MAX = 3600
 POLL_SECONDS = 0.1
-# Nodes that together use less than this share of a core have finished their compactions.
-IDLE_CPU_SHARE = 0.05
+# Nodes that together use less than this share of a core have finished their compactions. The verification of checksums uses less.
+IDLE_CPU_SHARE = 0.3
 
 
 @dataclass

@@ -93,22 +93,17 @@ std::string DiskReplica::run(std::string_view command) {
   return reply;
 }
 
-Inspection DiskReplica::inspect(std::span<const std::string> keys, Detail detail) {
-  Inspection inspection{.outcome = StoreOutcome::Done};
-  inspection.keys.reserve(keys.size());
-  for (const std::string& key : keys) {
-    KeyState state;
-    if (detail != Detail::VersionOnly) {
-      const std::optional<durable::Item> item = find_item(key);
-      state.expiry = expiry_of_item(item);
-      if (item && detail == Detail::WithDigest) {
-        state.digest = string_digest(item->value, item->client_flags);
-      }
+KeyState DiskReplica::inspect(std::string_view key, Detail detail) {
+  KeyState state;
+  if (detail != Detail::VersionOnly) {
+    const std::optional<durable::Item> item = find_item(key);
+    state.expiry = expiry_of_item(item);
+    if (item && detail == Detail::WithDigest) {
+      state.digest = string_digest(item->value, item->client_flags);
     }
-    state.version = find_entry(key).version;
-    inspection.keys.push_back(state);
   }
-  return inspection;
+  state.version = find_entry(key).version;
+  return state;
 }
 
 Inspection DiskReplica::read(std::span<const std::string> keys, std::string_view command) {

@@ -41,7 +41,7 @@ class DiskReplica {
   durable::Transaction& transaction() const noexcept { return transaction_; }
   KnownRecords& known_records() const noexcept { return known_; }
 
-  Inspection inspect(std::span<const std::string> keys, Detail detail);
+  KeyState inspect(std::string_view key, Detail detail);
   Inspection read(std::span<const std::string> keys, std::string_view command);
   /// It does not use Write::before.
   Written write(const Write& write);

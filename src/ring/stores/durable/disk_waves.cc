@@ -16,63 +16,38 @@ constexpr std::size_t kPassedBytesMax = kWaveBytesMax / 4;
 /// What passing over an item counts beside its value.
 constexpr std::size_t kPassedItemBytes = 128;
 
-class DiskWaveLoad {
- public:
-  DiskWaveLoad(DiskReplica& disk, std::span<const std::string> keys)
-      : disk_(disk), keys_(keys), is_loaded_(keys.size()) {
-    wave_.results.reserve(keys.size());
+/// Passes `keys` to `take`, with their indexes, if they lie close enough for one ordered scan. The
+/// scan ends when `take` returns false. It leaves out tombstones, and values that do not carry
+/// their versions, so the caller must look up every key that it has not got.
+template <typename Take>
+void scan_close_keys(DiskReplica& disk, std::span<const std::string> keys, Take take) {
+  if (keys.size() <= kBlindLoadsMax) {
+    return;
   }
-
-  DiskWave<Loaded> run() && {
-    const auto segment = [](const std::string& key) { return segment_of(key); };
-    const auto [lowest, highest] = std::ranges::minmax_element(keys_, {}, segment);
-    const std::uint32_t first = segment_of(*lowest);
-    const std::uint32_t last = segment_of(*highest);
-    if (keys_.size() > kBlindLoadsMax && last - first < keys_.size() * kScannedSegmentsPerKeyMax) {
-      scan(first, last);
+  const auto segment = [](const std::string& key) { return segment_of(key); };
+  const auto [lowest, highest] = std::ranges::minmax_element(keys, {}, segment);
+  const std::uint32_t first = segment_of(*lowest);
+  const std::uint32_t last = segment_of(*highest);
+  if (last - first >= keys.size() * kScannedSegmentsPerKeyMax) {
+    return;
+  }
+  std::unordered_map<std::string_view, std::size_t> wanted(keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    wanted.emplace(keys[i], i);
+  }
+  std::size_t left = wanted.size();
+  std::size_t passed_bytes = 0;
+  const auto visit = [&](std::string_view key, const TableEntry& entry, const durable::Item& item) {
+    const auto found = wanted.find(key);
+    if (found == wanted.end() || entry.version.is_zero()) {
+      passed_bytes += kPassedItemBytes + item.value.size();
+      return passed_bytes < kPassedBytesMax;
     }
-    // The scan leaves out tombstones, and values that do not carry their versions.
-    for (std::size_t i = 0; i < keys_.size() && bytes_ < kWaveBytesMax; ++i) {
-      if (!is_loaded_[i]) {
-        add(i, disk_.load(keys_[i]));
-      }
-    }
-    return std::move(wave_);
-  }
-
- private:
-  void add(std::size_t index, Loaded&& loaded) {
-    bytes_ += loaded.item.value.bytes.size();
-    is_loaded_[index] = true;
-    wave_.results.emplace_back(index, std::move(loaded));
-  }
-
-  void scan(std::uint32_t first, std::uint32_t last) {
-    std::unordered_map<std::string_view, std::size_t> wanted(keys_.size());
-    for (std::size_t i = 0; i < keys_.size(); ++i) {
-      wanted.emplace(keys_[i], i);
-    }
-    std::size_t passed_bytes = 0;
-    const auto visit = [&](std::string_view key, const TableEntry& entry,
-                           const durable::Item& item) {
-      const auto found = wanted.find(key);
-      if (found == wanted.end() || entry.version.is_zero()) {
-        passed_bytes += kPassedItemBytes + item.value.size();
-      } else {
-        add(found->second, loaded_of(entry, &item));
-      }
-      return wave_.results.size() < wanted.size() && bytes_ < kWaveBytesMax &&
-             passed_bytes < kPassedBytesMax;
-    };
-    disk_.walk(first, last, visit);
-  }
-
-  DiskReplica& disk_;
-  const std::span<const std::string> keys_;
-  std::vector<bool> is_loaded_;
-  DiskWave<Loaded> wave_{.outcome = StoreOutcome::Done};
-  std::size_t bytes_ = 0;
-};
+    --left;
+    return take(found->second, entry, item) && left != 0;
+  };
+  disk.walk(first, last, visit);
+}
 
 }  // namespace
 
@@ -91,7 +66,43 @@ Listing list_disk_segments(DiskReplica& disk, std::span<const std::uint16_t> seg
 }
 
 DiskWave<Loaded> load_disk_wave(DiskReplica& disk, std::span<const std::string> keys) {
-  return DiskWaveLoad(disk, keys).run();
+  DiskWave<Loaded> wave{.outcome = StoreOutcome::Done};
+  wave.results.reserve(keys.size());
+  std::vector<bool> is_loaded(keys.size());
+  std::size_t bytes = 0;
+  const auto add = [&](std::size_t index, Loaded&& loaded) {
+    bytes += loaded.item.value.bytes.size();
+    is_loaded[index] = true;
+    wave.results.emplace_back(index, std::move(loaded));
+    return bytes < kWaveBytesMax;
+  };
+  scan_close_keys(disk, keys,
+                  [&](std::size_t index, const TableEntry& entry, const durable::Item& item) {
+                    return add(index, loaded_of(entry, &item));
+                  });
+  for (std::size_t i = 0; i < keys.size() && bytes < kWaveBytesMax; ++i) {
+    if (!is_loaded[i]) {
+      add(i, disk.load(keys[i]));
+    }
+  }
+  return wave;
+}
+
+Inspection inspect_disk_keys(DiskReplica& disk, std::span<const std::string> keys, Detail detail) {
+  Inspection inspection{.outcome = StoreOutcome::Done, .keys = std::vector<KeyState>(keys.size())};
+  if (detail == Detail::WithPresence) {
+    scan_close_keys(disk, keys,
+                    [&](std::size_t index, const TableEntry& entry, const durable::Item& /*item*/) {
+                      inspection.keys[index] = {.version = entry.version, .expiry = kPersistent};
+                      return true;
+                    });
+  }
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (!inspection.keys[i].is_present()) {
+      inspection.keys[i] = disk.inspect(keys[i], detail);
+    }
+  }
+  return inspection;
 }
 
 DiskWave<StoreOutcome> install_disk_wave(DiskReplica& disk, std::span<const KeyedItem> items) {

@@ -26,6 +26,9 @@ struct DiskWave {
 Listing list_disk_segments(DiskReplica& disk, std::span<const std::uint16_t> segments);
 /// Loads keys until their values have kWaveBytesMax. Keys that lie close together share one scan.
 DiskWave<Loaded> load_disk_wave(DiskReplica& disk, std::span<const std::string> keys);
+/// Works like Store::inspect(). A sweep asks for the presence of all keys in a run of segments, and
+/// such keys share one scan.
+Inspection inspect_disk_keys(DiskReplica& disk, std::span<const std::string> keys, Detail detail);
 DiskWave<StoreOutcome> install_disk_wave(DiskReplica& disk, std::span<const KeyedItem> items);
 
 }  // namespace kvferry::convergence

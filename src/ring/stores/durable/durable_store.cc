@@ -54,7 +54,7 @@ class DurableStore final : public ServerStore {
 
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override {
     submit(OnRefusal::Reject, std::move(done), [names = owned(keys), detail](DiskReplica& disk) {
-      return disk.inspect(names, detail);
+      return inspect_disk_keys(disk, names, detail);
     });
   }
   void read(std::span<const std::string> keys, std::string_view command,
@@ -273,7 +273,7 @@ class DurableStore final : public ServerStore {
   /// take the key for absent.
   void reject_with_version(const std::string& key, Done<Loaded> done) {
     submit(OnRefusal::CloseAsDamaged, std::move(done), [name = key](DiskReplica& disk) {
-      const Version version = disk.inspect({&name, 1}, Detail::VersionOnly).keys.front().version;
+      const Version version = disk.inspect(name, Detail::VersionOnly).version;
       return Loaded{.outcome = StoreOutcome::Rejected, .item = {.version = version}};
     });
   }

@@ -360,12 +360,7 @@ TEST_P(RedisStore, StaysOpenWhileTheServerCannotPersist) {
 
 TEST_P(RedisStore, WorksWithTheDocumentedPermissions) {
   StoreRig node(rig::kRedis);
-  node.servers[0]->ask(
-      "ACL SETUSER node on >secret ~* +select +client|setname +client|id +client|list +client|kill "
-      "+info +dbsize +eval +multi +exec +flushdb +scan +get +mget +set +del +unlink +exists +type "
-      "+memory|usage +dump +restore +move +rename +persist +pexpire +pexpireat +pexpiretime +hget "
-      "+hset +hdel +hgetall +lrange +rpush +smembers +sadd +zrange +zadd +xrange\r\n");
-  node.pool.redis.user = "node";
+  node.allow_only_documented_commands();
   node.pool.redis.password = backend::Password("wrong");
   node.create();
   node.await_reason("user and password");

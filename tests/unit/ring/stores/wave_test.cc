@@ -130,6 +130,25 @@ TEST_P(Waves, LoadKeysInAnyOrderAndFarApart) {
   expect_single_loads(node, keys, wave);
 }
 
+TEST_P(Waves, AnInspectionOfManyKeysFindsWhatSingleOnesDo) {
+  StoreRig node(GetParam());
+  node.start();
+  const std::vector<std::string> keys = dense_keys(200);
+  std::vector<KeyedItem> items = mixed_items(keys);
+  items.pop_back();
+  items.front().item.version = {};
+  items[1].item.value.bytes = test::pattern(10'000);  // On disk, it does not carry its version.
+  install(node, items);
+  const auto found = node.run<Inspection>(
+      [&](auto done) { node.store->inspect(keys, Detail::WithPresence, std::move(done)); });
+  ASSERT_EQ(found.keys.size(), keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const KeyState single = node.state_of(keys[i]);
+    EXPECT_EQ(found.keys[i].version, single.version) << keys[i];
+    EXPECT_EQ(found.keys[i].is_present(), single.is_present()) << keys[i];
+  }
+}
+
 TEST_P(Waves, EndAtTheirLimitInBytes) {
   constexpr std::size_t kValueBytes = 100'000;
   StoreRig node(GetParam());
@@ -201,16 +220,6 @@ void start_with_databases(StoreRig& node) {
   node.start();
 }
 
-void allow_only_documented_commands(StoreRig& node) {
-  node.servers[0]->ask(
-      "ACL SETUSER node on >secret ~* +select +client|setname +client|id +client|list +client|kill "
-      "+info +dbsize +eval +multi +exec +flushdb +scan +get +mget +set +del +unlink +exists +type "
-      "+memory|usage +dump +restore +move +rename +persist +pexpire +pexpireat +pexpiretime +hget "
-      "+hset +hdel +hgetall +lrange +rpush +smembers +sadd +zrange +zadd +xrange\r\n");
-  node.pool.redis.user = "node";
-  node.pool.redis.password = backend::Password("secret");
-}
-
 /// Copies the keys with one wave on each side.
 void expect_copy(StoreRig& source, StoreRig& target, const std::vector<std::string>& keys,
                  const LoadTerms& terms) {
@@ -248,7 +257,7 @@ TEST_P(RedisEffectsOfWaves, NeedOnlyTheDocumentedPermissions) {
   start_with_databases(source);
   const std::vector<std::string> keys = write_all_types(source, 50);
   for (StoreRig* const node : {&source, &target}) {
-    allow_only_documented_commands(*node);
+    node->allow_only_documented_commands();
     start_with_databases(*node);
   }
   expect_copy(source, target, keys, {source.opening.format, ""});

@@ -20,24 +20,14 @@
 #include "store/durable/upkeep.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/temp_folder.h"
+#include "tests/unit/store/durable/work_job.h"
 
 namespace kvferry::durable::database_test {
 namespace {
 
-using Work = std::function<void(Transaction&)>;
+using test::Work;
+using test::WorkJob;
 using Pairs = std::map<std::string, std::string>;
-
-class WorkJob final : public Job {
- public:
-  WorkJob(Work work, std::vector<JobStatus>& statuses)
-      : work_(std::move(work)), statuses_(statuses) {}
-  void run(Transaction& transaction) override { work_(transaction); }
-  void finish(const JobOutcome& outcome) override { statuses_.push_back(outcome.status); }
-
- private:
-  Work work_;
-  std::vector<JobStatus>& statuses_;
-};
 
 Pairs items_of(Transaction& transaction) {
   Pairs found;

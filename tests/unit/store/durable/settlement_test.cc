@@ -30,6 +30,7 @@
 #include "store/durable/keyspace.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/temp_folder.h"
+#include "tests/unit/store/durable/work_job.h"
 
 namespace kvferry::durable::settlement_test {
 namespace {
@@ -64,7 +65,8 @@ extern "C" int fdatasync(int file) {
 namespace kvferry::durable::settlement_test {
 namespace {
 
-using Work = std::function<void(Transaction&)>;
+using test::Work;
+using test::WorkJob;
 using Pairs = std::map<std::string, std::string>;
 
 constexpr std::uint32_t kLastSegment = 0xffff;
@@ -72,18 +74,6 @@ constexpr std::uint32_t kLastSegment = 0xffff;
 constexpr std::size_t kKeys = 6000;
 constexpr std::size_t kMemoryBytes = std::size_t{1} << 20;
 constexpr std::int64_t kStartMs = 1'800'000'000'000;
-
-class WorkJob final : public Job {
- public:
-  WorkJob(Work work, std::vector<JobStatus>& statuses)
-      : work_(std::move(work)), statuses_(statuses) {}
-  void run(Transaction& transaction) override { work_(transaction); }
-  void finish(const JobOutcome& outcome) override { statuses_.push_back(outcome.status); }
-
- private:
-  Work work_;
-  std::vector<JobStatus>& statuses_;
-};
 
 struct ModelItem {
   std::string value;
