@@ -390,7 +390,7 @@ constexpr RouteKindInfo kKinds[] = {
     {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "The route forwards to its child."},
     {"failover", RouteKind::Failover, kFailoverKeys, kNeedsChildren,
      "The route tries its children in order until one succeeds. Errors caused by the request or by "
-     "a limit of kvferry are final."},
+     "a limit of kvferry are final, except for the full queue of a server that answers late."},
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
      "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
