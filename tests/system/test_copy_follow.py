@@ -138,6 +138,7 @@ def test_a_source_that_restarts_empty_does_not_empty_the_target(sides, follow, i
     copying = follow(source, target)
     server.restart()
     assert "it has restarted, and has only" in copying.end(1)
+    assert "--replace" not in copying.output(), "that advice would delete the only copy"
     assert_same(expected, contents(target))
 
 

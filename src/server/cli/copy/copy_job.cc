@@ -47,9 +47,10 @@ class CopyJob {
         return verdict;
       }
       if (const std::string cause = reconnect(); !cause.empty()) {
-        return {.text = cause +
-                        ". The target is incomplete; remove the cause, and run the command again "
-                        "with --replace."};
+        constexpr const char* kAdvice =
+            ". The target is incomplete; remove the cause, and run the command again with "
+            "--replace.";
+        return {.text = cause + (mirror_.has_source_lost_keys() ? "." : kAdvice)};
       }
     }
   }

@@ -234,7 +234,8 @@ void Mirror::survey_source() {
     return;
   }
   // The target may now have the only copy of those keys, which the next pass would delete.
-  if (has_lost_keys_in_restart(of_source_, now)) {
+  has_source_lost_keys_ = has_lost_keys_in_restart(of_source_, now);
+  if (has_source_lost_keys_) {
     source_.fail(SideFailure::Permanent,
                  fmt::format("{} has restarted, and has only {} of its {}. The target keeps the "
                              "others, so do not copy again before the source has them back",

@@ -54,6 +54,8 @@ class Mirror {
   /// Whether the source's own counters prove that it has not changed since the last pass began.
   bool is_source_unwritten() const;
   bool have_equal_counts() const;
+  /// Whether the source has failed because a restart has taken most of its keys.
+  bool has_source_lost_keys() const noexcept { return has_source_lost_keys_; }
 
   bool is_sound() const noexcept { return source_.is_sound() && target_.is_sound(); }
   const Side& source() const noexcept { return source_; }
@@ -89,6 +91,7 @@ class Mirror {
   std::set<std::uint16_t> databases_;
   std::uint64_t libraries_ = 0;
   bool needs_pass_ = true;
+  bool has_source_lost_keys_ = false;
 };
 
 }  // namespace kvferry::cli
