@@ -4,13 +4,15 @@
 #include <chrono>
 #include <utility>
 
+#include "core/net/batching.h"
+
 namespace kvferry::net {
 namespace {
 
-/// A loop that uses less of its CPU than this has nothing to gain.
+/// A loop that uses less of its CPU than this has nothing to gain from a wait.
 constexpr double kBusyShareMin = 0.65;
 constexpr int kBusyWindowsMin = 3;
-/// Waiting must raise throughput by this factor.
+/// A trial must raise throughput by this factor.
 constexpr double kSpeedupMin = 1.1;
 /// A trial that has gained this much has succeeded. It also bounds the credit for bad windows.
 constexpr double kGainMax = 2.0;
@@ -24,18 +26,20 @@ void WaitTrial::note(const Sample& sample) noexcept {
   const std::chrono::duration<double> length = sample.time - before.time;
   const double rate =
       static_cast<double>(sample.work - std::min(before.work, sample.work)) / length.count();
-  if (is_running_) {
+  if (interval_) {
     judge(rate, sample.time);
     return;
   }
-  if (rate == 0 || sample.cpu_time - before.cpu_time < kBusyShareMin * length) {
+  const bool is_busy = sample.cpu_time - before.cpu_time >= kBusyShareMin * length;
+  if (rate == 0 || !(is_busy || sample.is_waiting)) {
     busy_windows_ = 0;
     return;
   }
   busy_windows_ = std::min(busy_windows_ + 1, kBusyWindowsMin);
   plain_rate_ += (rate - plain_rate_) / busy_windows_;
   if (busy_windows_ == kBusyWindowsMin && sample.time - changed_ >= pause_) {
-    is_running_ = true;
+    const bool tries_no_wait = sample.is_waiting && (prefers_no_wait_ || !is_busy);
+    interval_ = tries_no_wait ? base::Micros(0) : kAutoIntervalMin;
     has_succeeded_ = false;
     gain_ = 0;
     changed_ = sample.time;
@@ -46,7 +50,8 @@ void WaitTrial::judge(double rate, base::SteadyTime now) noexcept {
   gain_ = std::min(gain_ + (rate / plain_rate_) - kSpeedupMin, kGainMax);
   has_succeeded_ = has_succeeded_ || gain_ >= kGainMax;
   if (gain_ < -kLossMax || now - changed_ >= kTrialLengthMax) {
-    is_running_ = false;
+    prefers_no_wait_ = (interval_ == base::Micros(0)) == has_succeeded_;
+    interval_.reset();
     busy_windows_ = 0;
     changed_ = now;
     pause_ = has_succeeded_ ? kTrialPauseMin : std::min(2 * pause_, kTrialPauseMax);

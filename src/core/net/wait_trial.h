@@ -1,13 +1,17 @@
-// WaitTrial lets a busy event loop wait between iterations for as long as that raises throughput.
+// WaitTrial lets an event loop try another wait between iterations than Batcher has chosen, and
+// keeps it for as long as that raises throughput.
 //
-// When clients and backends are short of CPU time, small packets cost them more than a wait does.
-// No backend has a queue then, so Batcher sees no reason to wait, and only an experiment can tell.
-// A load with a fixed rate gains nothing from it, and so the trials become rare.
+// Batcher can err in both directions, and only an experiment can tell. When clients and backends
+// are short of CPU time, small packets cost them more than a wait does, although no backend has a
+// queue. When few clients each wait for their reply, a wait leaves the backends without work,
+// although they have a queue after it. A load with a fixed rate gains nothing from either trial,
+// and so they become rare.
 //
 // Threads: that of the loop.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "core/base/clock.h"
 
@@ -22,11 +26,12 @@ inline constexpr base::Millis kTrialPauseMax{5000};
 
 class WaitTrial {
  public:
-  /// Totals since any fixed moment.
+  /// The figures are totals since any fixed moment.
   struct Sample {
     base::SteadyTime time{};
     base::Nanos cpu_time{0};  // Of the loop's thread.
     std::uint64_t work = 0;   // Any measure of throughput, such as bytes from clients.
+    bool is_waiting = false;  // Batcher has a wait at present.
   };
 
   bool needs_sample(base::SteadyTime now) const noexcept {
@@ -34,19 +39,20 @@ class WaitTrial {
   }
   void note(const Sample& sample) noexcept;
 
-  /// Returns true while the loop should wait.
-  bool is_running() const noexcept { return is_running_; }
+  /// Returns the interval of the running trial, which is zero or the shortest one.
+  std::optional<base::Micros> interval() const noexcept { return interval_; }
 
  private:
   void judge(double rate, base::SteadyTime now) noexcept;
 
   Sample last_;
-  double plain_rate_ = 0;  // Work per second without waiting: a moving average.
+  double plain_rate_ = 0;  // Work per second without a trial: a moving average.
   double gain_ = 0;        // Of the running trial, in windows' worth of work.
   int busy_windows_ = 0;   // In a row, since the last trial.
-  bool is_running_ = false;
+  std::optional<base::Micros> interval_;
   bool has_succeeded_ = false;
-  base::SteadyTime changed_{};  // When the last trial began or ended.
+  bool prefers_no_wait_ = true;  // Where both trials apply. A failure changes it.
+  base::SteadyTime changed_{};   // When the last trial began or ended.
   base::Millis pause_ = kTrialPauseMin;
 };
 

@@ -268,22 +268,25 @@ base::Micros Worker::pace() {
   const std::size_t live = state_->calls.live();
   const std::size_t in_flight =
       live - std::min<std::size_t>(live, state_->targets.blocked_requests());
-  if (trial_ && trial_->needs_sample(loop_->now()) && (in_flight > 0 || trial_->is_running())) {
+  if (trial_ && trial_->needs_sample(loop_->now()) && (in_flight > 0 || trial_->interval())) {
     step_trial(*trial_);
   }
   const base::Micros interval = loop_->batcher().interval(loop_->now(), in_flight);
   return in_flight > 0 ? std::max(interval, state_->targets.flush_delay()) : interval;
 }
 
-/// A running trial replaces the batcher's automatic interval by the shortest one.
+/// A running trial replaces the batcher's automatic interval.
 void Worker::step_trial(net::WaitTrial& trial) {
   std::uint64_t bytes = 0;
   for (const ServiceSlot& slot : state_->listeners.open()) {
     bytes += slot.service->shared_stats()->bytes_received.get();
   }
-  trial.note({.time = loop_->now(), .cpu_time = base::thread_cpu_time(), .work = bytes});
-  loop_->batcher().configure(trial.is_running() ? std::optional(net::kAutoIntervalMin)
-                                                : std::nullopt);
+  net::Batcher& batcher = loop_->batcher();
+  trial.note({.time = loop_->now(),
+              .cpu_time = base::thread_cpu_time(),
+              .work = bytes,
+              .is_waiting = batcher.latest_interval().count() != 0});
+  batcher.configure(trial.interval());
 }
 
 void Worker::set_verbosity(unsigned level) {

@@ -10,6 +10,7 @@ struct Load {
   std::uint64_t plain = 0;
   std::uint64_t waiting = 0;
   base::Millis cpu_time{9};
+  bool has_queue = false;  // Batcher waits unless a trial overrides it.
 };
 
 class WaitTrialTest : public testing::Test {
@@ -18,8 +19,10 @@ class WaitTrialTest : public testing::Test {
   int run(Load load, int windows) {
     int waited = 0;
     for (int window = 0; window < windows; ++window) {
-      waited += trial_.is_running() ? 1 : 0;
-      totals_.work += trial_.is_running() ? load.waiting : load.plain;
+      const std::optional<base::Micros> tried = trial_.interval();
+      totals_.is_waiting = tried ? tried->count() != 0 : load.has_queue;
+      waited += totals_.is_waiting ? 1 : 0;
+      totals_.work += totals_.is_waiting ? load.waiting : load.plain;
       totals_.cpu_time += load.cpu_time;
       totals_.time += kTrialWindow;
       EXPECT_TRUE(trial_.needs_sample(totals_.time));
@@ -46,9 +49,22 @@ TEST_F(WaitTrialTest, TrialsBecomeRareAtAFixedRateAndWhenTheyHurt) {
   EXPECT_LT(run({.plain = 500, .waiting = 100}, 10000), 25);
 }
 
+TEST_F(WaitTrialTest, ALoopStopsWaitingWhileThatRaisesThroughput) {
+  for (const base::Millis cpu_time : {base::Millis(4), base::Millis(9)}) {
+    EXPECT_LT(run({.plain = 700, .waiting = 500, .cpu_time = cpu_time, .has_queue = true}, 1000),
+              50);
+  }
+}
+
+TEST_F(WaitTrialTest, ALoopKeepsAWaitThatCostsNoThroughput) {
+  Load load{.plain = 500, .waiting = 500, .cpu_time = base::Millis(4), .has_queue = true};
+  run(load, 1000);
+  EXPECT_GT(run(load, 10000), 9890);
+}
+
 TEST_F(WaitTrialTest, WaitingEndsWhenTheLoadFalls) {
   run({.plain = 500, .waiting = 700}, 50);
-  ASSERT_TRUE(trial_.is_running());
+  ASSERT_TRUE(trial_.interval());
   EXPECT_LE(run({.plain = 50, .waiting = 40, .cpu_time = base::Millis(1)}, 50), 3);
 }
 
