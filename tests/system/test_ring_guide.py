@@ -22,7 +22,7 @@ from check_docs import document_block  # noqa: E402
 
 def without_figures(status: str) -> str:
     """Removes what differs between runs: the members' figures, the leader, and the widths of the columns."""
-    return re.sub(" +", " ", re.sub(r"(?m)(  serving|^\d+ \*) .*", r"\1", status))
+    return re.sub(" +", " ", re.sub(r"(?m)(  serving|^all \*) .*", r"\1", status))
 
 
 class Reader:

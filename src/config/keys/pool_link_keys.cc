@@ -70,7 +70,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .type = ValueType::Duration,
       .most = kHourMillis,
       .default_text = "0s",
-      .doc = "Interval between health checks (`PING` or `version`); 0s checks only failed servers, "
+      .doc = "Interval between health checks (`PING` or `version`); 0s checks only new and failed "
+             "servers, "
              "or all once a second in a pool with replicas. A loading server is unhealthy."},
      kOptionField<&backend::PoolOptions::check_interval>},
     {{.name = "check_timeout",

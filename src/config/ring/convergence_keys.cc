@@ -31,8 +31,9 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
      kConvergenceField<&ConvergenceOptions::is_on>},
     {{.name = "ordering_datacenter",
       .type = ValueType::Text,
-      .doc = "Datacenter that orders updates such as `INCR`, or `local` for each its own; a bucket "
-             "type may override it. Required with several datacenters, and equal on all nodes."},
+      .doc = "Datacenter that orders updates such as `INCR`; a bucket type may override it. "
+             "With `local`, several datacenters write without leaders. Required with several "
+             "datacenters, and equal on all nodes."},
      kConvergenceField<&ConvergenceOptions::ordering_datacenter>},
     {{.name = "ordering_lease",
       .type = ValueType::Duration,
