@@ -194,7 +194,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .least = 1,
       .most = kDayMillis,
       .default_text = "30s",
-      .doc = "Time that a failed server receives no requests.",
+      .doc = "Time that a failed server receives no requests. It does not apply with the defaults "
+             "of `on_down`, `on_return` and `return_hold`.",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::retry_timeout>},
     {{.name = "server_failure_limit",
@@ -293,10 +294,11 @@ constexpr Key<Pool> kOurKeys[] = {
       .type = ValueType::Enum,
       .default_text = "keep",
       .hint = "for another pool write on_down: pool, and name that pool in gutter:",
-      .doc = "Policy for a failed server's keys: `keep` fails them, `rehash` redistributes all "
-             "keys, `next` moves only these to the next server, and `pool` uses `gutter`. "
-             "`refuse`, for memcached, fails them without trying the server until a health check "
-             "passes.",
+      .doc = "Policy for a failed server's keys: `keep` fails them until it answers again, "
+             "`rehash` redistributes all keys, `next` moves only these to the next server, and "
+             "`pool` uses `gutter`. "
+             "`refuse`, for memcached, fails them until its health checks pass, but at least for "
+             "`server_retry_timeout`.",
       .choices = kOnDownWords,
       .lua = InLua::Accepted,
       .lua_most = static_cast<std::int64_t>(backend::OnDown::Rehash)},

@@ -22,7 +22,8 @@ constexpr KeyInfo kBucketKeys[] = {
      .doc = "[Number of replicas](cluster-reference.md#consistency-levels); 0 means all."},
     {.name = "ordering_datacenter",
      .default_text = "the node's",
-     .doc = "Datacenter that orders the updates of these keys."},
+     .doc = "Ordering datacenter of these keys. If it is not the ring's, they are written without "
+            "leaders."},
 };
 
 constexpr KeyInfo kProfileKeys[] = {
