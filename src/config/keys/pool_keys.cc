@@ -49,7 +49,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
     {{.name = "listen",
       .type = ValueType::Listen,
       .doc = "Client address, or a list of addresses and [listeners](#listeners); `:::port` binds "
-             "IPv4 and IPv6. Required unless a route names the pool.",
+             "IPv4 and IPv6. Required unless a route or a ring node names the pool.",
       .origin = Origin::Twemproxy},
      {[](Pool& pool, const Value& value, Reader& reader) {
         read_listen(value, reader, pool.listeners);
