@@ -10,6 +10,7 @@ import pytest
 from support.copy_sides import Sides
 from support.copying import FOLLOWS, Copying, Writer, connect
 from support.process import IS_SANITIZED
+from support.ring import engine_in_turn
 from support.ring_backup import fill_all_types
 
 KEYS = int(os.environ.get("KVFERRY_COPY_KEYS", 50_000 if IS_SANITIZED else 1_000_000))
@@ -75,9 +76,9 @@ def move(folder, source, target):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("old, new", [("reference", "redis8"), ("redis8", "valkey9"), ("valkey9", "reference")])
-def test_many_keys_move_into_a_ring_under_writes_and_out_again(tmp_path, io, old, new):
-    with Sides(tmp_path, io) as sides:
+@pytest.mark.parametrize("turn, old, new", [(0, "reference", "redis8"), (1, "redis8", "valkey9"), (2, "valkey9", "reference")])
+def test_many_keys_move_into_a_ring_under_writes_and_out_again(tmp_path, turn, old, new):
+    with Sides(tmp_path, engine_in_turn(turn)) as sides:
         source, target, ring = sides.server(kind=old), sides.server(kind=new), sides.ring()
         fill_all_types(source, KEYS)
         stores = [node.store for node in ring.nodes]
