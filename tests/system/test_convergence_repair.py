@@ -382,7 +382,7 @@ def test_hints_survive_a_kill(start_ring, tmp_path, is_damaged):
         file.write_bytes(b"key:".join(before) + b"kex:" + rest)
     ring.start(keeper, **hint_keys)
     ring.wait(lambda: ring.report(keeper)["members"][2]["hint_bytes"], "the hints are loaded")
-    assert ("a hint file is damaged or truncated" in keeper.server.log()) == is_damaged
+    ring.wait(lambda: ("a hint file is damaged or truncated" in keeper.server.log()) == is_damaged, "the log reports only damage")
     ring.start(away)
     ring.wait_stored(values)
     ring.wait(lambda: ring.report(keeper)["members"][2]["hint_bytes"] == 0, "the hints are delivered")

@@ -134,7 +134,7 @@ def test_a_member_that_returns_without_convergence_counts_as_down(tmp_path):
         start_without_convergence(ring, returning)
         ring.wait_state(returning, "off", seen_by=others)
         ring.wait_connected()
-        assert "counts as down until it has convergence: on" in others[0].server.log()
+        ring.wait(lambda: "counts as down until it has convergence: on" in others[0].server.log(), "a peer logs the cause")
         with ring.client(returning, "DC_SAFE_QUORUM") as client:
             reply = client.value("SET", "unversioned", "1")
             assert isinstance(reply, ReplyError) and "set convergence: on" in str(reply)

@@ -337,7 +337,7 @@ def test_a_server_with_an_old_base_file_is_refilled(tmp_path):
         ring.start(last)
         ring.wait_serving()
         check_keys(ring, values)
-        assert "files from different times" in last.server.log()
+        ring.wait(lambda: "files from different times" in last.server.log(), "the node logs the cause")
 
 
 @pytest.mark.parametrize("kind, setting, value, advice", [

@@ -399,7 +399,7 @@ def test_a_scrub_decides_no_tie_while_a_member_is_down(tmp_path):
         with ring.replica(wrong) as store:
             assert store.set("key:1", b"wrong")
         succeed(ring, wrong, "scrub")
-        assert "a member did not answer" in wrong.server.log()
+        ring.wait(lambda: "a member did not answer" in wrong.server.log(), "the node logs the undecided keys")
         ring.wait_stored(values, [right])
         ring.start(away)
         wait_healthy(ring, ring.nodes)

@@ -67,7 +67,7 @@ def test_the_file_serves_and_reloads(serve, name):
 def test_a_handler_has_the_methods_of_both_versions_and_keeps_its_own_data(serve):
     proxy = serve('debug(true)\nroutes{ default = route_own{ child_count = 2, children = { { pool = "a", note = "text" } } } }',
                   HANDLERS)
-    assert "a worker starts the route" in proxy.log()
+    proxy.wait_log("a worker starts the route", 60)
 
 
 @pytest.mark.parametrize("text, warning", [
