@@ -143,6 +143,12 @@ void Contacts::on_reply(Contact& contact, const Hello& hello) {
 
 bool Contacts::on_request(const Hello& hello, base::SteadyTime now) {
   const NodeId sender = id_of(hello.entry);
+  if (hello.ring_id() == 0 && !hello.has_versions && !has_called_empty(hello.process())) {
+    empty_callers_.push_back(hello.process());
+  }
+  if (empty_callers_.size() > kCallersMax) {
+    empty_callers_.pop_front();
+  }
   bool is_known = false;
   for (auto& [link, contact] : contacts_) {
     if (contact.node == sender && contact.on_request(hello)) {
@@ -160,6 +166,10 @@ bool Contacts::on_request(const Hello& hello, base::SteadyTime now) {
     callers_.pop_front();
   }
   return is_known;
+}
+
+bool Contacts::has_called_empty(std::uint32_t process) const {
+  return std::ranges::count(empty_callers_, process) != 0;
 }
 
 void Contacts::note_dialed(const std::string& address) {

@@ -147,6 +147,8 @@ class Contacts {
   /// Returns the member's connection or the probe, whichever goes to that address, or null.
   const Contact* find_at(NodeId node, std::string_view address) const;
   const std::deque<Caller>& callers() const noexcept { return callers_; }
+  /// Whether the process has called this node while it had neither a ring id nor versions.
+  bool has_called_empty(std::uint32_t process) const;
   /// The addresses at which other nodes have reached this process under its name, oldest first.
   const std::deque<std::string>& dialed() const noexcept { return dialed_; }
   bool was_dialed_at(std::string_view address) const;
@@ -154,6 +156,7 @@ class Contacts {
  private:
   std::map<NodeId, Contact> contacts_;  // By link.
   std::deque<Caller> callers_;
+  std::deque<std::uint32_t> empty_callers_;
   std::deque<std::string> dialed_;
   std::uint64_t connections_ = 0;
 };

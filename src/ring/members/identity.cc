@@ -441,8 +441,11 @@ bool Identity::may_merge_with(const Contact& contact) const {
   if (answer == nullptr || answer->ring_id() != context_.ring_id() || answer->is_excluded()) {
     return false;
   }
-  // Two rings that both have versions would mix their keys, unless one of them is a lone node.
-  return !answer->has_versions || answer->is_solo || may_give_up_solo_data();
+  // Two rings that both have versions would mix their keys, unless one of them is a lone node. A
+  // newcomer that has called this node while it was empty is no other ring. Its versions are from
+  // the writes that it has taken while it waited to be discovered.
+  return !answer->has_versions || answer->is_solo || may_give_up_solo_data() ||
+         contacts_.has_called_empty(answer->process());
 }
 
 }  // namespace kvferry::convergence::members

@@ -220,6 +220,20 @@ TEST(RingChoice, ARingWithoutAListMergesOnlyWithANodeThatHasNoVersions) {
   EXPECT_TRUE(rig.host.discovered.contains(id('x')));
 }
 
+TEST(RingChoice, ARingWithoutAListMergesWithANewcomerThatHasGainedVersionsSinceItsFirstCall) {
+  Rig rig("b");
+  rig.open(store_of());
+  for (const char rack : {'x', 'y'}) {
+    rig.call(hello_of(rack));
+    rig.seeds[rack] = std::string(1, rack);
+  }
+  rig.start("x", without_id('x'));
+  rig.start("y", restarted(without_id('y')));  // Another process may have another store.
+  rig.run();
+  EXPECT_TRUE(rig.host.discovered.contains(id('x')));
+  EXPECT_FALSE(rig.host.discovered.contains(id('y')));
+}
+
 TEST(RingChoice, ARingWithoutAListDoesNotMergeWithOneThatHasAnId) {
   Rig rig("b");
   rig.open(store_of());
