@@ -71,8 +71,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kHourMillis,
       .default_text = "0s",
       .doc = "Interval between health checks (`PING` or `version`); 0s checks only new and failed "
-             "servers, "
-             "or all once a second in a pool with replicas. A loading server is unhealthy."},
+             "servers, or all once a second in a pool with replicas. A loading server is "
+             "unhealthy."},
      kOptionField<&backend::PoolOptions::check_interval>},
     {{.name = "check_timeout",
       .type = ValueType::Duration,

@@ -123,12 +123,10 @@ class StoreRig : public StoreListener, public test::LoopRig {
   void allow_only_documented_commands() {
     servers[0]->ask(
         "ACL SETUSER node on >secret ~* +select +client|setname +client|id +client|list "
-        "+client|kill "
-        "+info +dbsize +eval +multi +exec +flushdb +scan +get +mget +set +del +unlink +exists "
-        "+type "
-        "+memory|usage +dump +restore +move +rename +persist +pexpire +pexpireat +pexpiretime "
-        "+hget "
-        "+hset +hdel +hgetall +lrange +rpush +smembers +sadd +zrange +zadd +xrange\r\n");
+        "+client|kill +info +dbsize +eval +multi +exec +flushdb +scan +get +mget +set +del +unlink "
+        "+exists +type +memory|usage +dump +restore +move +rename +persist +pexpire +pexpireat "
+        "+pexpiretime +hget +hset +hdel +hgetall +lrange +rpush +smembers +sadd +zrange +zadd "
+        "+xrange\r\n");
     pool.redis.user = "node";
     pool.redis.password = backend::Password("secret");
   }
