@@ -166,7 +166,7 @@ bool EnginePort::move_connection(int fd, std::string_view input) {
              runner->peer_port().adopt(std::move(*duplicate), input);
            }
          });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the engine's mailbox holds the closure
 
 void EnginePort::submit(RequestBatch batch, BatchHandler done) {
   const std::uint32_t slot = batches_.put({.done = std::move(done), .size = batch.size()});

@@ -73,7 +73,7 @@ void ReplyLifter::lift(std::string_view bytes, std::string& out) {
 }
 
 const ReplyShape* ReplyLifter::next_shape(std::string& out) {
-  Level& level = levels_.back();
+  const Level& level = levels_.back();
   if (levels_.size() == 1 && !elements_.empty()) {
     const std::size_t at =
         elements_.size() - std::min(static_cast<std::size_t>(level.left), elements_.size());
