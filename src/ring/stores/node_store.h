@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 
+#include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/call/call.h"
 #include "core/call/target.h"
@@ -47,6 +48,8 @@ struct NodeStoreOptions {
   std::uint32_t version_db = 15;
   std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
   std::uint64_t state_owner = 0;      // The NodeState::owner of this node's states; 0 accepts any.
+  /// A durable store closes if it finishes no job for this long, which bounds its queue.
+  base::Seconds disk_stall_max{10};
 
   std::string hash_tag{};            // The ring's.
   ScriptCatalog* scripts = nullptr;  // It outlives the store. Null gives the store its own.

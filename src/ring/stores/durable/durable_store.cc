@@ -26,8 +26,6 @@ namespace {
 /// At this interval, a closed store tries to open, and an open one checks its database.
 constexpr base::Millis kDurableTick{1'000};
 constexpr base::Millis kDamagedReopenDelay{60'000};
-/// The store closes after this many ticks in which no job has finished, which bounds its queue.
-constexpr unsigned kStalledTicksMax = 10;
 constexpr std::string_view kDurableWriteRefusal =
     "the durable store's disk is full or has failed; see the node's log, and restart the node if "
     "its files were removed";
@@ -372,7 +370,7 @@ class DurableStore final : public ServerStore {
     const bool is_stalled = !jobs_.is_idle() && jobs_.finished_count() == finished_at_tick_;
     finished_at_tick_ = jobs_.finished_count();
     stalled_ticks_ = is_stalled ? stalled_ticks_ + 1 : 0;
-    if (stalled_ticks_ >= kStalledTicksMax) {
+    if (stalled_ticks_ * kDurableTick >= context_.options.disk_stall_max) {
       close("the disk of the durable store does not respond");
     } else if (jobs_.is_idle()) {
       // Even an empty job checks the trust record.

@@ -82,6 +82,7 @@ class StoreRig : public StoreListener, public test::LoopRig {
                     const std::string& program = {})
       : LoopRig(store_kind.server_count > 1 ? kBestEngine : test::kEpoll), kind(store_kind) {
     options.is_redis = kind.is_redis;
+    options.disk_stall_max = test::kStepTimeMax;
     pool.protocol = kind.is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;
     pool.timeout = test::kStepTimeMax;
     pool.placement.hash = placement::HashKind::Xxh3;

@@ -490,22 +490,14 @@ TEST(DiskLog, AReadOnlyDatabaseRejectsWritesAndAnswersTheReadsOfForcedWork) {
   EXPECT_TRUE(node.last.is_full);
 }
 
-/// These batches handle more than durable::kJobBytesMax.
-class HugeDiskBatch : public testing::Test {
-#if defined(__SANITIZE_THREAD__)
-  void SetUp() override {
-    GTEST_SKIP() << "under ThreadSanitizer the batch takes so long that the disk counts as stalled";
-  }
-#endif
-};
-
-TEST_F(HugeDiskBatch, ManyEditsOfALargeValueFitOneBatch) {
+// These batches handle more than durable::kJobBytesMax.
+TEST(HugeDiskBatch, ManyEditsOfALargeValueFitOneBatch) {
   Node node(rig::kDurableRedis);
   node.lead({"SETRANGE k 999999 v"});
   EXPECT_EQ(node.lead(Lines(300, "APPEND k v")).at(299), ":1000300\r\n");
 }
 
-TEST_F(HugeDiskBatch, ARequestThatTheDatabaseRefusesFailsAlone) {
+TEST(HugeDiskBatch, ARequestThatTheDatabaseRefusesFailsAlone) {
   Node node(rig::kDurableRedis);
   std::string too_much = "MGET";
   for (int i = 0; i < 300; ++i) {

@@ -1,4 +1,5 @@
 // What a durable store adds to the contract that node_store_test.cc checks.
+#include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -28,8 +29,10 @@ using testing::HasSubstr;
 using testing::IsEmpty;
 using Records = std::map<std::string, std::string>;
 
-/// Runs `work` on the database, past the node's store.
-void run_job(StoreRig& node, std::function<void(Transaction&)> work) {
+/// Runs `work` on the database, past the node's store. `meanwhile` runs on the test's thread.
+void run_job(
+    StoreRig& node, std::function<void(Transaction&)> work,
+    const std::function<void()>& meanwhile = [] {}) {
   struct Job final : durable::Job {
     void run(Transaction& transaction) override { work(transaction); }
     void finish(const durable::JobOutcome& outcome) override { *status = outcome.status; }
@@ -43,6 +46,7 @@ void run_job(StoreRig& node, std::function<void(Transaction&)> work) {
   job->status = &status;
   durable::Client client(*node.loop, node.database);
   client.submit(std::move(job));
+  meanwhile();
   node.run_until([&] { return status.has_value(); });
   EXPECT_EQ(status, durable::JobStatus::Done);
 }
@@ -96,6 +100,28 @@ TEST(DurableStore, IsIntactAfterARestartWithItsTombstonesAndCasValues) {
   EXPECT_FALSE(node.state_of("a").is_present());
   EXPECT_EQ(node.read({"b"}, "gets b\r\n").reply, reply);
   EXPECT_THAT(reply, HasSubstr(std::to_string(cas_after(version(4), 0))));
+}
+
+TEST(DurableStore, ClosesWhileItsDiskFinishesNoJobAndOpensIntactAfterwards) {
+  StoreRig node(rig::kDurableRedis);
+  start_filled(node);
+  node.options.disk_stall_max = base::Seconds(1);
+  node.start();
+  std::atomic<bool> is_stalled = false;
+  const auto stall = [&](Transaction& /*transaction*/) {
+    is_stalled = true;
+    is_stalled.wait(true);
+  };
+  run_job(node, stall, [&] {
+    node.run_until([&] { return is_stalled.load(); });
+    EXPECT_EQ(node.install("b", string_item(version(3), "z")), StoreOutcome::Failed);
+    node.await_reason("does not respond");
+    is_stalled = false;
+    is_stalled.notify_one();
+  });
+  node.run_until([&] { return node.is_open; });
+  EXPECT_TRUE(node.opening.is_intact);
+  EXPECT_EQ(node.opening.state, "state");
 }
 
 TEST(DurableStore, ACopyIsNotIntactUntilItsNextSave) {
