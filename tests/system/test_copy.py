@@ -239,6 +239,18 @@ def test_a_ring_nodes_own_server_and_a_sentinel_are_refused_with_the_right_port(
     wait_for(lambda: "Sentinel's port" in copy(source, sentinel_port, status=1), 60, "the copy names the port's kind")
 
 
+@pytest.mark.parametrize("denied", ["SELECT", "EXISTS"])
+def test_a_ring_nodes_own_server_is_refused_if_the_user_cannot_look_for_the_nodes_state(sides, denied):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
+    store = ring.nodes[0].store
+    send(source, *strings(3))
+    send(ring, ("SET", "own", 1))
+    send(store, ("ACL", "SETUSER", "writer", "on", ">pw", "~*", "&*", "+@all", "-" + denied))
+    refusal = copy(url(source, database="/0"), url(store, "writer:pw", database="/0"), "--replace", status=1)
+    assert denied in refusal and "Nothing was copied" in refusal
+    assert send(store, ("KEYS", "*")) == [[b"own"]]
+
+
 def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides):
     warm, cold, other = sides.server(), sides.server(), sides.server()
     pools = "".join("%s:\n  protocol: redis\n  servers: [%s]\n" % pair for pair in [("old", warm.address), ("new", cold.address)])

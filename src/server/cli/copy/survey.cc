@@ -184,15 +184,22 @@ bool knows_all_histories(Side& side, const Survey& survey) {
 }
 
 /// The node's state may be in any database, also in one that the URL leaves out.
-bool is_ring_store(const Side& side, const Survey& survey) {
+bool is_ring_store(Side& side, const Survey& survey) {
   if (side.is_kvferry() || side.is_cluster_node() || survey.servers.empty()) {
     return false;
   }
-  RedisConnection connection = side.open_connection(0);
-  return std::ranges::any_of(survey.servers.begin()->second.keys, [&](const auto& database) {
-    connection.call({"SELECT", std::to_string(database.first)});
-    return resp::integer_of(connection.call({"EXISTS", convergence::kStateKey})) == 1;
-  });
+  const std::uint16_t selected = side.database();
+  bool has_state = false;
+  for (const auto& [database, keys] : survey.servers.begin()->second.keys) {
+    side.select(database);
+    const std::string reply = side.call(0, {"EXISTS", convergence::kStateKey});
+    if (!reply.starts_with(':')) {
+      side.reject("EXISTS, which checks that no ring uses this server", reply);
+    }
+    has_state = has_state || resp::integer_of(reply) == 1;
+  }
+  side.select(selected);
+  return has_state;
 }
 
 std::uint64_t count_blocked_clients(const Survey& survey) {

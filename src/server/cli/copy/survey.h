@@ -48,8 +48,9 @@ Survey survey_side(Side& side);
 /// Whether the survey has the history of every primary that may hold keys of the side.
 bool knows_all_histories(Side& side, const Survey& survey);
 
-/// Whether the side is the Redis server of a ring's node, which that node alone may write.
-bool is_ring_store(const Side& side, const Survey& survey);
+/// Whether the side is the Redis server of a ring's node, which that node alone may write. The side
+/// fails if it does not answer the question.
+bool is_ring_store(Side& side, const Survey& survey);
 /// Counts the side's own clients that wait in a blocking command.
 std::uint64_t count_blocked_clients(const Survey& survey);
 
