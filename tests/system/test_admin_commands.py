@@ -73,7 +73,7 @@ def test_commands_of_clients_are_logged_without_secrets(kvferry, wire, redis_wir
         text.ask_line(line.encode() + b"\r\n")
     client = redis_wire(server.port())
     for line in ("ACL LOG", "CONFIG GET maxclients", "ACL SETUSER ann on >hunter2", "CONFIG SET requirepass hunter2",
-                 "KVFERRY BACKEND b AUTH hunter2", "PROXY EJECT b", "FLUSHALL", "SLOWLOG RESET"):
+                 "KVFERRY BACKEND b AUTH hunter2", "KVFERRY BACKEND b info", "PROXY EJECT b", "FLUSHALL", "SLOWLOG RESET"):
         client.command(*line.split())
     server.wait_log("SLOWLOG RESET")
     assert logged(server, "memcached") == changes

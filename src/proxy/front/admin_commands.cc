@@ -43,6 +43,15 @@ constexpr auto kAdminCommands = std::to_array<AdminCommand>({
     {"slowlog|reset", 2},
 });
 
+/// Recognises the forms that only read. `kvferry copy --follow` asks each backend for its INFO
+/// several times a second, which would bury the changes in the log.
+bool is_query(std::string_view name, std::span<const std::string_view> args) {
+  if (name == "acl|log") {
+    return !resp::is_word(args.back(), "reset");
+  }
+  return name == "kvferry|backend" && args.size() > 3 && resp::is_word(args[3], "info");
+}
+
 }  // namespace
 
 bool is_stats_change(std::string_view reply) noexcept {
@@ -52,8 +61,7 @@ bool is_stats_change(std::string_view reply) noexcept {
 std::string describe_admin_command(const redis::Command& command,
                                    std::span<const std::string_view> args) {
   const auto* const found = std::ranges::find(kAdminCommands, command.name, &AdminCommand::name);
-  if (found == kAdminCommands.end() ||
-      (found->name == "acl|log" && !resp::is_word(args.back(), "reset"))) {
+  if (found == kAdminCommands.end() || is_query(found->name, args)) {
     return {};
   }
   std::string text;
