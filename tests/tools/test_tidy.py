@@ -232,3 +232,15 @@ def test_a_header_is_compiled_alone_when_its_code_or_includes_change(repository,
     assert check_headers.main([], repository.root) == 1
     output = capsys.readouterr().out
     assert "src/pool/name.h does not compile alone" in output and "broken.h" not in output
+
+
+def test_headers_that_share_a_precompiled_header_get_only_their_own_includes(repository, capsys):
+    uses = "std::vector<std::string> names();\n"
+    repository.write("src/pool/direct.h", "#include <string>\n#include <vector>\n" + uses)
+    repository.write("src/pool/indirect.h", '#include "pool/direct.h"\n' + uses)
+    repository.write("src/pool/missing.h", "#include <string>\n" + uses)
+    repository.write("src/pool/inactive.h", "#include <string>\n#ifdef OPTION\n#include <vector>\n#endif\n" + uses)
+    assert check_headers.main(["--all"], repository.root) == 1
+    output = capsys.readouterr().out
+    assert "missing.h does not compile alone" in output and "inactive.h does not compile alone" in output
+    assert "5 headers, 2 failed" in output
