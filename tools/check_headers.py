@@ -23,7 +23,8 @@ from lint.cpp_tokens import without_comments
 from lint.units import Unit
 
 COMPILER = "clang++-19"
-LARGE_INCLUDE = re.compile(r"^#include <(?:algorithm|chrono|filesystem|functional|map|memory|mutex|string|vector)>\n", re.MULTILINE)
+LARGE_INCLUDE = re.compile(r"^#include <(?:algorithm|chrono|filesystem|functional|map|memory|mutex|string|vector)>\n",
+                           re.MULTILINE)
 
 
 def select_headers(root: Path, is_all: bool) -> list[str]:
@@ -57,7 +58,8 @@ def errors_of(root: Path, group: list[Unit]) -> list[str]:
         if len(group) > 1:
             shared = Path(scratch, "shared.h")
             shared.write_text(large_includes(root, group[0]))
-            subprocess.run([*command, "-fpch-instantiate-templates", "-x", "c++-header", shared, "-o", f"{shared}.pch"], check=True)
+            subprocess.run([*command, "-fpch-instantiate-templates", "-x", "c++-header", shared, "-o", f"{shared}.pch"],
+                           check=True)
             command += ["-include-pch", f"{shared}.pch"]
         for unit in group:
             result = subprocess.run([*command, "-fsyntax-only", "-x", "c++", "-"],
