@@ -11,8 +11,10 @@ from support.copy_sides import Relay, Sides
 from support.copying import (ALL_TYPES, FAR, FOLLOWS, LIBRARY, Copying, assert_same, connect, contents, copy, every_type, send,
                              strings, url)
 from support.kvferry import pool as pool_config, run, store
+from support.pooled_ring import DurableStore, EmbeddedStore
 from support.ports import free_port
 from support.process import wait_for
+from support.redis import RedisServer
 from support.redis_cluster import RedisCluster, slot_of
 from support.ring import Ring
 from support.ring_backup import succeeds
@@ -249,6 +251,57 @@ def test_a_ring_nodes_own_server_is_refused_if_the_user_cannot_look_for_the_node
     refusal = copy(url(source, database="/0"), url(store, "writer:pw", database="/0"), "--replace", status=1)
     assert denied in refusal and "Nothing was copied" in refusal
     assert send(store, ("KEYS", "*")) == [[b"own"]]
+
+
+def test_a_ring_nodes_own_server_is_refused_if_the_connection_breaks_during_the_check(sides):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
+    store = ring.nodes[0].store
+    send(source, *strings(3))
+    send(ring, ("SET", "own", 1))
+    relay = sides.relay(store, b"kvf:state", lambda: Relay.CUT, times=100)
+    assert "Nothing was copied" in copy(source, relay, "--replace", status=1)
+    assert send(store, ("KEYS", "*")) == [[b"own"]]
+
+
+class PoolWithListener(EmbeddedStore):
+    """A node's store that is a pool of one Redis server, with a listener of its own."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self._server = RedisServer(folder)
+        self.pool = "{protocol: redis, listen: '%s', servers: ['%s:1']}" % (self.address, self._server.address)
+
+    def stop(self):
+        self._server.stop()
+
+
+@pytest.mark.parametrize("own_store", [DurableStore, EmbeddedStore, PoolWithListener])
+def test_the_listener_of_a_ring_nodes_store_is_refused_as_a_target_but_not_as_a_source(sides, own_store):
+    source, ring = sides.server(), sides.ring(racks={"dc/a": 1}, store=own_store)
+    listener = ring.nodes[0].store
+    send(source, *strings(3))
+    send(ring, ("SET", "own", 1))
+    for database in ("", "/0"):
+        refusal = copy(url(source, database=database), url(listener, database=database), "--replace", status=1)
+        assert "store of a ring's node" in refusal and "client port" in refusal
+    assert send(listener, ("KEYS", "*")) == [[b"own"]]
+    assert "copied 1 key" in copy(url(listener, database="/0"), sides.server())
+    assert "copied 3 keys" in copy(source, ring, "--replace")
+
+
+@pytest.mark.parametrize("own_store, is_shared", [(DurableStore, False), (EmbeddedStore, True)])
+def test_a_cache_beside_a_ring_node_is_refused_only_if_the_node_keeps_its_keys_there(sides, own_store, is_shared):
+    port = free_port()
+
+    def with_cache(folder):
+        own = own_store(folder)
+        own.pool += "\nsessions: {protocol: store, listen: '127.0.0.1:%d'}" % port
+        return own
+
+    source = sides.server()
+    sides.ring(racks={"dc/a": 1}, store=with_cache)
+    send(source, *strings(3))
+    assert ("store of a ring's node" if is_shared else "copied 3 keys") in copy(source, port, status=int(is_shared))
 
 
 def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides):

@@ -95,6 +95,8 @@ struct RespOptions {
   bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
+  /// The listener serves the store of this process's ring node directly, without replication.
+  bool bypasses_ring = false;
   /// `pool` is a durable store.
   bool is_durable = false;
   /// It is set for a ring with convergence over Redis servers: their number for database 0.

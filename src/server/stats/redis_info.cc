@@ -396,6 +396,9 @@ void info_pools(const Sources& sources, std::string& out) {
     info_line(out, "pool_" + name,
               fmt::format("backends={},up={},{}", pool.backends, pool.up, figures_text(pool.sum)));
   }
+  if (sources.asker.bypasses_ring) {
+    info_line(out, "bypasses_ring", "1");
+  }
 }
 
 void info_slow_log(const Sources& sources, std::string& out) {

@@ -64,6 +64,10 @@ std::string Mirror::connect() {
 }
 
 std::string Mirror::check_content(bool may_replace) {
+  if (target_.bypasses_ring()) {
+    return "the target is the store of a ring's node, which would not replicate the copied keys; "
+           "give the node's client port, such as 8102";
+  }
   if (is_ring_store(target_, of_target_)) {
     return "the target is the Redis server of a ring's node, which would erase the copied keys; "
            "give the node's client port, such as 8102. If no ring uses the server any more, empty "

@@ -81,7 +81,10 @@ void Side::connect() {
   } else if (info.find("# Keyspace") == std::string_view::npos) {
     reject("INFO, which must have a Keyspace section", reply);
   }
-  is_kvferry_ = resp::bulk_of(call(0, {"INFO", "pools"})).value_or("").starts_with("# Pools");
+  const std::string pools_reply = call(0, {"INFO", "pools"});
+  const std::string_view pools = resp::bulk_of(pools_reply).value_or("");
+  is_kvferry_ = pools.starts_with("# Pools");
+  bypasses_ring_ = resp::info_field(pools, "bypasses_ring") == "1";
   // A listener that presents itself as a cluster still serves every key.
   is_cluster_node_ = !is_kvferry_ && resp::info_field(info, "cluster_enabled") == "1";
   if (is_cluster_node_ && options_.needs_all_keys) {

@@ -52,6 +52,8 @@ class Side {
   /// Counts the calls of connect().
   std::uint64_t generation() const noexcept { return generation_; }
   bool is_kvferry() const noexcept { return is_kvferry_; }
+  /// Whether the side is a kvferry listener that serves a ring node's store without replication.
+  bool bypasses_ring() const noexcept { return bypasses_ring_; }
   bool is_cluster_node() const noexcept { return is_cluster_node_; }
   bool has_expiry_times() const noexcept { return has_expiry_times_; }  // PEXPIRETIME exists.
   bool has_field_expiry() const noexcept { return has_field_expiry_; }
@@ -118,6 +120,7 @@ class Side {
   std::uint64_t generation_ = 0;
   std::uint16_t database_ = 0;
   bool is_kvferry_ = false;
+  bool bypasses_ring_ = false;
   bool is_cluster_node_ = false;
   bool has_expiry_times_ = false;
   bool has_field_expiry_ = false;

@@ -8,6 +8,7 @@
 
 #include "server/runtime/listeners/auth_file.h"
 #include "server/runtime/pools/layout_text.h"
+#include "server/runtime/stores/cache_use.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -149,15 +150,23 @@ void PlanPublisher::describe_backends(ListenerPlan& listener) const {
   const bool is_ring = node != nullptr && listener.pool == node->name;
   const std::string pool = is_ring ? node->store_name() : listener.pool;
   setup_.pools.describe_redis_servers(pool, listener.service.resp);
-  if (const config::PoolConfig* const store = is_ring ? setup_.model.find_pool(pool) : nullptr) {
-    adjust_to_ring(*store, listener.service);
-    if (node->convergence.is_on) {
-      limit_requests(node->convergence, setup_.model.process.memory_limit_bytes,
-                     listener.service.resp);
-    }
-    // Flushing the stores one by one does not empty such a ring, because they repair each other.
-    listener.service.allows_local_flush = node->convergence.is_on;
+  const config::PoolConfig* const store =
+      node != nullptr ? setup_.model.find_pool(node->store_name()) : nullptr;
+  if (store == nullptr) {
+    return;
   }
+  front::RespOptions& resp = listener.service.resp;
+  if (!is_ring) {
+    // All pools of the cache have the same items.
+    resp.bypasses_ring = is_cache(*store) ? resp.serves_store() : listener.pool == store->name;
+    return;
+  }
+  adjust_to_ring(*store, listener.service);
+  if (node->convergence.is_on) {
+    limit_requests(node->convergence, setup_.model.process.memory_limit_bytes, resp);
+  }
+  // Flushing the stores one by one does not empty such a ring, because they repair each other.
+  listener.service.allows_local_flush = node->convergence.is_on;
 }
 
 void PlanPublisher::announce(std::uint64_t version) {

@@ -107,6 +107,12 @@ TEST_F(RedisInfoTest, TellsOfPoolsAndTheirServers) {
   EXPECT_NE(ask({"pools"}).find("up=0"), std::string::npos);
 }
 
+TEST_F(RedisInfoTest, MarksAListenerThatBypassesItsRing) {
+  EXPECT_FALSE(has(ask({"pools"}), "bypasses_ring:1"));
+  asker_.bypasses_ring = true;
+  EXPECT_TRUE(has(ask({"pools"}), "bypasses_ring:1"));
+}
+
 TEST_F(RedisInfoTest, TellsOfSlowRequests) {
   console_.slow_log.add({.time = 9,
                          .taken = base::Micros(20'000),
