@@ -99,6 +99,31 @@ def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, t
         peer.recv(1)
 
 
+def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reader, tmp_path, cleanup):
+    def statuses(host: str) -> list:
+        """Returns the HTTP statuses of the health check, and of the metrics without and with the token."""
+        requests = ["/readyz", "/metrics", '/metrics -H "Authorization: Bearer $(cat ring/admin.pw)"']
+        curl = "curl -s -o /dev/null -w '%{http_code}' http://" + host + ":9115"
+        return [reader.type(curl + request + " || true") for request in requests]
+
+    for host in reader.site.hosts[1:5]:
+        with host.entered():
+            server = Process(["memcached", "-u", "nobody", "-t", "1", "-l", "127.0.0.1"], tmp_path / host.address / "log")
+            cleanup.add(server.kill)
+            server.wait_listening(11211)
+    hosts = ["10.0.1.2", "10.0.2.2", "10.0.3.2"]
+    reader.type("kvferry ring init --tls --store memcached 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    reader.follow(document_block(GUIDE, "guide-start"))
+    assert [statuses(host)[0] for host in hosts] == ["000"] * 3, "the port listens only on loopback"
+
+    reader.type(document_block(GUIDE, "guide-open-admin"))
+    assert [statuses(host) for host in hosts] == [["200", "401", "200"]] * 3
+
+    reader.type("ssh root@10.0.3.2 systemctl stop kvferry")
+    reader.follow(document_block(RUNBOOK, "guide-replace").replace("records: 2", "records: 0"))
+    assert statuses("10.0.4.2") == ["200", "401", "200"]
+
+
 def test_hosts_can_have_names_do_without_tls_and_upgrade_in_place(reader):
     reader.type("kvferry ring init --store memory --passwords host1:a:dc1 host2:b:dc1 host3:c:dc1")
     reader.follow(re.sub(r"10\.0\.(\d)\.2", r"host\1", document_block(GUIDE, "guide-start")))

@@ -143,6 +143,28 @@ def test_a_change_reports_edited_files(files, old, new, status, message):
     assert Path("next").exists() == (status == 0)
 
 
+@pytest.mark.parametrize("store", ["durable", "memcached"])
+def test_a_change_keeps_an_admin_token_that_was_added_without_passwords(store):
+    init("--store", store, *HOSTS)
+    Path("ring/admin.pw").write_text("secret\n")
+    for file in Path("ring").glob("*/kvferry.yml"):
+        opened = file.parent.name + ":9115\n    token: file:/etc/kvferry/admin.pw"
+        file.write_text(file.read_text().replace("127.0.0.1:9115", opened))
+    assert "edited" not in init("--from", "ring", "--out", "next", "10.0.4.2:d:dc1").stderr
+    new = contents("next")
+    assert new["10.0.4.2/kvferry.yml"].endswith("listen: 10.0.4.2:9115\n    token: file:/etc/kvferry/admin.pw\n")
+    assert {name: text for name, text in new.items() if name.startswith("10.0.4.2") and name.endswith(".pw")} == {
+        "10.0.4.2/admin.pw": "secret\n"}
+
+
+def test_a_change_keeps_the_passwords_of_files_that_name_another_one_for_clients():
+    init("--passwords", *HOSTS)
+    for file in Path("ring").glob("*/kvferry.yml"):
+        file.write_text(file.read_text().replace("app.pw", "new.pw"))
+    assert "edited" in init("--from", "ring", "--out", "next", "10.0.4.2:d:dc1").stderr
+    assert "user default on >file:/etc/kvferry/app.pw" in contents("next")["10.0.4.2/kvferry.yml"]
+
+
 def test_a_weak_ring_gets_warnings():
     warnings = init("one.test:a:dc1", "two.test:b:dc1").stderr
     assert all(text in warnings for text in ("fewer than 3 racks", "--tls and --passwords", "all IPv4 interfaces"))

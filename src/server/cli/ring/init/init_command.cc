@@ -277,10 +277,13 @@ class RingInit {
   }
 
   base::Result<void> add_passwords() {
-    if (!setup_.has_passwords) {
-      return {};
+    std::vector<std::string> names;
+    if (setup_.has_passwords) {
+      names = {"app.pw", "admin.pw"};
+    } else if (setup_.has_admin_token) {
+      names = {"admin.pw"};
     }
-    for (const std::string name : {"app.pw", "admin.pw"}) {
+    for (const std::string& name : names) {
       const auto password = request_.from.empty() ? make_password() : read_earlier(name);
       if (!password) {
         return password.error();

@@ -142,15 +142,18 @@ class NodeFileText {
   /// Load balancers need the admin server for health checks, but it stays on loopback unless a
   /// token protects it.
   std::string access() const {
-    if (!setup_.has_passwords) {
+    if (!setup_.has_passwords && !setup_.has_admin_token) {
       return "  admin:\n  " + setting_line("listen", local_address(kSetupAdminPort));
+    }
+    std::string admin =
+        fmt::format("  admin:\n  {}  {}", setting_line("listen", public_listener(kSetupAdminPort)),
+                    setting_line("token", "file:" + config_directory_ + "/admin.pw"));
+    if (!setup_.has_passwords) {
+      return admin;
     }
     const std::string user = fmt::format(
         "user default on >file:{}/app.pw allkeys allchannels +@all role=admin", config_directory_);
-    return fmt::format("  admin:\n  {}  {}  users:\n  - {}\n",
-                       setting_line("listen", public_listener(kSetupAdminPort)),
-                       setting_line("token", "file:" + config_directory_ + "/admin.pw"),
-                       config::yaml_scalar(user).text);
+    return fmt::format("{}  users:\n  - {}\n", admin, config::yaml_scalar(user).text);
   }
 
   const RingSetup& setup_;

@@ -188,8 +188,13 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),
-                  .has_passwords = text->find("/app.pw") != std::string::npos ||
-                                   text->find("/admin.pw") != std::string::npos};
+                  .has_admin_token = text->find("/admin.pw") != std::string::npos};
+  // The operator may have changed the name of the clients' password in the file. The token alone
+  // proves nothing, because a ring without passwords gets one when its admin port is opened.
+  std::error_code ignored;
+  setup.has_passwords =
+      text->find("/app.pw") != std::string::npos ||
+      (setup.has_admin_token && std::filesystem::exists(directory + "/app.pw", ignored));
   const auto data = std::filesystem::path(node.convergence.hint_dir).parent_path();
   if (data != kPackageDataDirectory || text->find("takeover_socket") == std::string::npos) {
     setup.home = setup.is_trial() ? data.parent_path() : data;

@@ -43,6 +43,7 @@ struct RingSetup {
   bool has_client_tls = false;
   bool has_sentinel = true;  // It has no effect with memcached. Release 0.2.0 did not write it.
   bool has_passwords = false;
+  bool has_admin_token = false;  // It matters only without passwords, which include the token.
 
   /// Whether the nodes have loopback addresses, and therefore share one machine.
   bool is_trial() const;
