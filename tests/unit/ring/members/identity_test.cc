@@ -234,6 +234,23 @@ TEST(RingChoice, ARingWithoutAListMergesWithANewcomerThatHasGainedVersionsSinceI
   EXPECT_FALSE(rig.host.discovered.contains(id('y')));
 }
 
+TEST(RingChoice, ARingWithoutAListRemembersOnlyTheLatestEmptyCallers) {
+  for (const std::size_t callers : {kCallersMax, kCallersMax + 1}) {
+    Rig rig("b");
+    rig.open(store_of());
+    rig.call(hello_of('x'));
+    for (std::size_t later = 1; later < callers; ++later) {
+      const Hello hello = hello_of(static_cast<char>('A' + later));
+      rig.call(hello);
+      rig.call(hello);  // A process that calls again takes no second place.
+    }
+    rig.seeds['x'] = "x";
+    rig.start("x", without_id('x'));
+    rig.run();
+    EXPECT_EQ(rig.host.discovered.contains(id('x')), callers == kCallersMax) << callers;
+  }
+}
+
 TEST(RingChoice, ARingWithoutAListDoesNotMergeWithOneThatHasAnId) {
   Rig rig("b");
   rig.open(store_of());
