@@ -50,18 +50,14 @@ std::size_t UserRegistry::remove(const std::vector<std::string_view>& names) {
 
 bool UserRegistry::replace(UserList users) {
   const std::lock_guard lock(mutex_);
-  UserList next;
-  for (const UserPtr& user : users.all()) {
-    const UserPtr before = users_->find(user->name());
-    if (before == nullptr) {
-      next.put(user);
-      continue;
+  for (const UserPtr& before : users_->all()) {
+    if (const UserPtr user = users.find(before->name())) {
+      User same = *user;
+      same.take_over_meter(*before);
+      users.put(std::make_shared<const User>(std::move(same)));
     }
-    User same = *user;
-    same.take_over_meter(*before);
-    next.put(std::make_shared<const User>(std::move(same)));
   }
-  publish(std::move(next));
+  publish(std::move(users));
   return std::exchange(is_changed_, false);
 }
 

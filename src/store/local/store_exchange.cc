@@ -9,6 +9,34 @@ namespace kvferry::local {
 
 using pubsub::SubscriptionCounts;
 
+namespace {
+
+struct Subscribers {
+  std::uint64_t sessions = 0;
+  std::uint64_t workers = 0;  // A bit for each worker that has some of the sessions.
+};
+
+/// Counts the subscribers of `channel`, and those of the patterns that match it.
+Subscribers find_subscribers(const SubscriptionCounts& counts, call::ChannelKind kind,
+                             std::string_view channel) {
+  Subscribers found;
+  const auto add = [&](const SubscriptionCounts::Row& row) {
+    found.sessions += row.sessions;
+    found.workers |= row.workers;
+  };
+  add(counts.find(kind, channel));
+  if (kind == call::ChannelKind::Channel && counts.heard(call::ChannelKind::Pattern) != 0) {
+    counts.for_each(call::ChannelKind::Pattern, [&](std::string_view pattern, const auto& row) {
+      if (resp::matches_glob(pattern, channel)) {
+        add(row);
+      }
+    });
+  }
+  return found;
+}
+
+}  // namespace
+
 void StoreExchange::open(std::size_t worker, Wake wake) {
   const std::lock_guard lock(shared_->mutex);
   inboxes_.at(worker).wake = std::move(wake);
@@ -57,25 +85,13 @@ std::vector<StoreExchange::Inbox*> StoreExchange::others(std::size_t worker,
 std::optional<std::uint64_t> StoreExchange::publish(std::size_t worker, Kind kind,
                                                     std::string_view channel,
                                                     std::string_view payload, Messages& earlier) {
-  std::uint64_t sessions = 0;
+  Subscribers subscribers;
   std::vector<Wake> wakes;
   {
     const std::lock_guard lock(shared_->mutex);
-    std::uint64_t workers = 0;
-    const auto add = [&](const SubscriptionCounts::Row& row) {
-      sessions += row.sessions;
-      workers |= row.workers;
-    };
-    add(shared_->counts.find(kind, channel));
-    if (kind == Kind::Channel && shared_->counts.heard(Kind::Pattern) != 0) {
-      shared_->counts.for_each(Kind::Pattern, [&](std::string_view pattern, const auto& row) {
-        if (resp::matches_glob(pattern, channel)) {
-          add(row);
-        }
-      });
-    }
+    subscribers = find_subscribers(shared_->counts, kind, channel);
     earlier = empty(inboxes_.at(worker));
-    const std::vector<Inbox*> inboxes = others(worker, workers);
+    const std::vector<Inbox*> inboxes = others(worker, subscribers.workers);
     if (std::ranges::any_of(inboxes,
                             [](const Inbox* inbox) { return inbox->bytes >= kInboxBytesMax; })) {
       return std::nullopt;
@@ -98,7 +114,7 @@ std::optional<std::uint64_t> StoreExchange::publish(std::size_t worker, Kind kin
   for (const Wake& wake : wakes) {
     wake();
   }
-  return sessions;
+  return subscribers.sessions;
 }
 
 }  // namespace kvferry::local

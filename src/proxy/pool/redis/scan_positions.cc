@@ -8,12 +8,14 @@ namespace {
 
 constexpr std::uint64_t kNumberMask = (std::uint64_t{1} << ScanPositions::kNumberBits) - 1;
 
+std::uint64_t random_entry_number() {
+  std::random_device random;
+  return ((std::uint64_t{random()} << 32U) | random()) & kNumberMask;
+}
+
 }  // namespace
 
-ScanPositions::ScanPositions() : first_(0) {
-  std::random_device random;
-  first_ = ((std::uint64_t{random()} << 32U) | random()) & kNumberMask;
-}
+ScanPositions::ScanPositions() : first_(random_entry_number()) {}
 
 void ScanPositions::drop_old(base::SteadyTime now) {
   while (!entries_.empty() &&
