@@ -8,8 +8,8 @@
 #include "tests/sim/gossip_ring.h"
 #include "tests/sim/seed_runs.h"
 
-namespace kvferry::sim {
-namespace gossip_cost_test {
+namespace kvferry::sim::gossip_cost_test {
+namespace {
 
 struct Cost {
   double bytes = 0;    // That a node sends in a round.
@@ -85,5 +85,5 @@ TEST(GossipCost, OfANodeGrowsNoFasterThanTheRing) {
   }
 }
 
-}  // namespace gossip_cost_test
-}  // namespace kvferry::sim
+}  // namespace
+}  // namespace kvferry::sim::gossip_cost_test

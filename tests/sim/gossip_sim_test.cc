@@ -11,8 +11,8 @@
 #include "tests/sim/gossip_ring.h"
 #include "tests/sim/seed_runs.h"
 
-namespace kvferry::sim {
-namespace gossip_sim_test {
+namespace kvferry::sim::gossip_sim_test {
+namespace {
 
 using ring::NodeState;
 
@@ -293,5 +293,5 @@ TEST_P(GossipSim, ConvergesWithinTheStatedNumberOfRounds) {
 
 INSTANTIATE_TEST_SUITE_P(Seeds, GossipSim, ::testing::Range(std::uint64_t{0}, kShards));
 
-}  // namespace gossip_sim_test
-}  // namespace kvferry::sim
+}  // namespace
+}  // namespace kvferry::sim::gossip_sim_test

@@ -40,9 +40,8 @@ TEST_P(StreamTest, EchoesWhatIsWritten) {
 
 struct FixedPace {
   base::Micros length = kCorkPaceMin;
-  base::Micros tell() {
-    return length;
-  }  // NOLINT(readability-make-member-function-const): a delegate
+  // NOLINTNEXTLINE(readability-make-member-function-const): a delegate
+  base::Micros tell() { return length; }
 };
 
 TEST_P(StreamTest, CorkedOutputWaitsSomeTurnsAndOnlyUnderLoad) {

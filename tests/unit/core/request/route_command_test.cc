@@ -8,8 +8,9 @@ namespace {
 std::string text_of(const RouteCommand& command) {
   std::string composed;
   resp::append_request(command.words(), composed);
-  EXPECT_EQ(command.ask().bytes(), composed);
-  return route::text_of(*command.ask().request);
+  const auto ask = command.ask();
+  EXPECT_EQ(ask.bytes(), composed);
+  return ask.request != nullptr ? route::text_of(*ask.request) : "a block";
 }
 
 TEST(RouteCommand, OutlivesTheBytesThatItCameIn) {

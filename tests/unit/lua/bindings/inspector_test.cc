@@ -86,8 +86,8 @@ TEST(Inspector, ComparesKeys) {
 TEST(Inspector, ReadsFlagsOfRequestsAndReplies) {
   const struct {
     InspectStep step;
-    const char* flags;
-    const char* result;
+    const char* flags = nullptr;
+    const char* result = nullptr;
   } table[] = {
       {{.kind = InspectKind::HasFlag, .letter = 'W'}, "Oabc W", "true"},
       {{.kind = InspectKind::HasFlag, .letter = 'W'}, "Oabc w", "false"},

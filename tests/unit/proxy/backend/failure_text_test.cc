@@ -30,7 +30,7 @@ TEST(FailureLine, SaysWhatAndWhereInOurStyle) {
   const PoolOptions options = options_of(ErrorStyle::Kvferry);
   const struct {
     Failure failure;
-    const char* text;
+    const char* text = nullptr;
   } table[] = {
       {{FailureKind::Unresolved, 0, false}, "the name of the backend has no address"},
       {{FailureKind::ConnectRefused, 0, false}, "could not connect to backend: Connection refused"},
@@ -66,7 +66,7 @@ TEST(FailureLine, IsASystemErrorInTwemproxyStyle) {
   const PoolOptions options = options_of(ErrorStyle::Twemproxy);
   const struct {
     Failure failure;
-    const char* text;
+    const char* text = nullptr;
   } table[] = {
       {{FailureKind::Timeout, 0, true}, "Connection timed out"},
       {{FailureKind::ConnectTimeout, 0, false}, "Connection timed out"},
@@ -89,7 +89,7 @@ TEST(FailureLine, BeginsWithTheKindForClientsOfRedis) {
   options.protocol = Protocol::Redis;
   const struct {
     Failure failure;
-    const char* text;
+    const char* text = nullptr;
   } table[] = {
       {{FailureKind::Down, 0, false}, "UNAVAIL kvferry: no usable backend"},
       {{FailureKind::Unresolved, 0, false},

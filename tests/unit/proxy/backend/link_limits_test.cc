@@ -108,7 +108,7 @@ TEST_P(LinkLimitsTest, MaxInflightIsExact) {
 
 TEST_P(LinkLimitsTest, MaxQueueBytesIsExact) {
   // While connecting nothing leaves, so every byte is counted. "get a\r\n" has 7.
-  for (const std::uint64_t limit : {6, 7, 8}) {
+  for (const std::uint64_t limit : {6U, 7U, 8U}) {
     host_.pool.max_queue_bytes = limit;
     make_link();
     get("a");

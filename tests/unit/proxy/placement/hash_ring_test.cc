@@ -15,12 +15,12 @@ using Point = HashRing::Point;
 /// The rule itself: the first of the earliest points that are not before `hash`.
 std::uint32_t owner_by_scan(const std::vector<Point>& points, std::uint32_t hash) {
   const Point* next = nullptr;
-  const Point* lowest = nullptr;
+  const Point* lowest = &points.at(0);
   for (const Point& point : points) {
     if (point.value >= hash && (next == nullptr || point.value < next->value)) {
       next = &point;
     }
-    if (lowest == nullptr || point.value < lowest->value) {
+    if (point.value < lowest->value) {
       lowest = &point;
     }
   }

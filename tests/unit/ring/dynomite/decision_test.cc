@@ -18,30 +18,30 @@ std::shared_ptr<const Ring> ring_of(const std::vector<std::string>& names) {
 class DecisionTest : public ::testing::Test {
  protected:
   DecisionTest() {
-    quorum.begin({.level = Consistency::DcQuorum, .is_write = true}, replicas);
-    while (quorum.next_ask()) {
+    quorum_.begin({.level = Consistency::DcQuorum, .is_write = true}, replicas_);
+    while (quorum_.next_ask()) {
     }
-    quorum.on_reply(0, Quorum::Word::Value, ":1\r\n");
-    quorum.on_reply(1, Quorum::Word::Value, ":2\r\n");
+    quorum_.on_reply(0, Quorum::Word::Value, ":1\r\n");
+    quorum_.on_reply(1, Quorum::Word::Value, ":2\r\n");
   }
 
-  std::vector<Replica> replicas{{.node = 0}, {.node = 1}, {.node = 2, .failure = Failure::Down}};
-  Quorum quorum;
-  RequestSpan span{.command = "incr"};
-  Decision decision{.span = span, .quorum = quorum, .replicas = replicas};
+  std::vector<Replica> replicas_{{.node = 0}, {.node = 1}, {.node = 2, .failure = Failure::Down}};
+  Quorum quorum_;
+  RequestSpan span_{.command = "incr"};
+  Decision decision_{.span = span_, .quorum = quorum_, .replicas = replicas_};
 };
 
 TEST_F(DecisionTest, NamesTheRuleAndWhatEachCopyHasDone) {
-  EXPECT_EQ(describe_votes(decision, *ring_of({"a", "b", "c"})), "a=winner,b=divergent,c=down");
-  EXPECT_EQ(name_of(quorum.answer()->rule), "first_reply");
+  EXPECT_EQ(describe_votes(decision_, *ring_of({"a", "b", "c"})), "a=winner,b=divergent,c=down");
+  EXPECT_EQ(name_of(quorum_.answer()->rule), "first_reply");
 }
 
 TEST_F(DecisionTest, MissedWritesOfWorkersAddUp) {
   MissedWrites sum;
   for (const int second : {5, 3, 4}) {
     MissedWrites worker;
-    span.started = base::SteadyTime(base::Seconds(second));
-    worker.add(decision, *ring_of({"a", "b", "c"}));
+    span_.started = base::SteadyTime(base::Seconds(second));
+    worker.add(decision_, *ring_of({"a", "b", "c"}));
     sum.add(worker);
   }
   ASSERT_EQ(sum.nodes().size(), 1U);
@@ -54,7 +54,7 @@ TEST_F(DecisionTest, MissedWritesOfWorkersAddUp) {
 TEST_F(DecisionTest, NodesBeyondTheLimitAreCountedTogether) {
   MissedWrites missed;
   for (std::size_t number = 0; number < kMissingNodesMax + 2; ++number) {
-    missed.add(decision, *ring_of({"a", "b", std::to_string(number)}));
+    missed.add(decision_, *ring_of({"a", "b", std::to_string(number)}));
   }
   EXPECT_EQ(missed.nodes().size(), kMissingNodesMax + 1);
   EXPECT_EQ(missed.nodes().find(kOtherNodes)->second.counts.begin()->second, 2U);

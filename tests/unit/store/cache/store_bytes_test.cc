@@ -18,9 +18,9 @@ constexpr std::size_t kExptimeBytes = 4;
 constexpr std::size_t kOverheadBytesMax = 24;
 
 struct Fill {
-  std::size_t items;
-  std::size_t shards;
-  std::size_t value_bytes;
+  std::size_t items = 0;
+  std::size_t shards = 0;
+  std::size_t value_bytes = 0;
   std::uint32_t client_flags = 0;
   base::Instant exptime = base::kNever;
 };

@@ -367,8 +367,10 @@ TEST(HeaderText, IsWhatTheOriginalHasWritten) {
 
 TEST(HeaderText, HoldsTheLongestHeader) {
   const std::string data(kDataBytesMax, 'k');
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): the number with most digits.
+  const auto widest_type = static_cast<FrameType>(65535);
   const HeaderText made({.id = ~std::uint64_t{0},
-                         .type = static_cast<FrameType>(65535),
+                         .type = widest_type,
                          .is_encrypted = true,
                          .is_same_dc = false,
                          .version = ~std::uint32_t{0},

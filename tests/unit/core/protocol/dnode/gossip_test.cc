@@ -141,6 +141,7 @@ TEST(Gossip, NeverSaysWhatWouldKillAnotherNode) {
   records[0].rack = "";
   records[1].dc = "a$b";
   records[2].host = "";
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): a state without a name.
   records[3].state = static_cast<NodeState>(5);
   std::vector<std::string> payloads = {"before"};
   EXPECT_EQ(compose_gossip(records, 1000, payloads), 4U);
@@ -177,6 +178,7 @@ TEST(Gossip, ReadsRecordedTablesAndSaysTheSameAgain) {
 
 TEST(Gossip, NamesStatesAsTheAdminPortDoes) {
   EXPECT_EQ(name_of(NodeState::WritesOnly), "WRITES_ONLY");
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): a state without a name.
   EXPECT_EQ(name_of(static_cast<NodeState>(5)), "UNKNOWN");
 }
 

@@ -125,7 +125,6 @@ std::string line_of(std::string head, std::size_t bytes) {
 }
 
 TEST(RequestParser, AcceptsLinesOf2048BytesAndSkipsLongerOnes) {
-  const ParserLimits limits;
   for (const std::size_t bytes : {kLineBytesMax - 1, kLineBytesMax}) {
     EXPECT_THAT(tell({line_of("mg k O", bytes)}), ElementsAre("mg k"));
     EXPECT_THAT(tell(test::cut_to_bytes(line_of("mg k O", bytes))), ElementsAre("mg k"));

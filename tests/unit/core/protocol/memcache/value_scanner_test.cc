@@ -45,7 +45,7 @@ std::vector<std::string> scan(const test::Pieces& pieces) {
       }
     }
   }
-  told.push_back("not complete");
+  told.emplace_back("not complete");
   return told;
 }
 

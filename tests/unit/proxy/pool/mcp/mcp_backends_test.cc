@@ -22,7 +22,7 @@ TEST_P(McpBackendsTest, EqualOptionsShareOneBackend) {
 }
 
 TEST_P(McpBackendsTest, AnyDifferenceMakesANewBackendAndPoolsKeepTheOldOne) {
-  const std::vector<void (*)(McpBackendOptions&)> kChanges = {
+  const std::vector<void (*)(McpBackendOptions&)> changes = {
       [](McpBackendOptions& options) { options.host = "127.0.0.2"; },
       [](McpBackendOptions& options) { options.port = "1"; },
       [](McpBackendOptions& options) { options.connections = 2; },
@@ -32,7 +32,7 @@ TEST_P(McpBackendsTest, AnyDifferenceMakesANewBackendAndPoolsKeepTheOldOne) {
       [](McpBackendOptions& options) { options.tcp_keepalive = true; },
   };
   const McpBackendOptions before = options_;
-  for (const auto change : kChanges) {
+  for (const auto change : changes) {
     options_ = before;
     const auto old = acquire();
     change(options_);
