@@ -27,7 +27,8 @@ constexpr std::uint32_t kFirstSecond = 1'700'000'000;
 class StorePolicy final : public Policy {
  public:
   explicit StorePolicy(std::size_t capacity_bytes)
-      : store_(store::StoreConfig{.limit_bytes = capacity_bytes}), value_(64 * 1024, 'v') {}
+      : store_(store::StoreConfig{.limit_bytes = capacity_bytes}),
+        value_(std::size_t{64} * 1024, 'v') {}
   std::string_view name() const noexcept override { return "kvferry"; }
   bool access(const Access& access) override {
     const base::Instant now{kFirstSecond + access.second};
@@ -131,7 +132,7 @@ int run(const Options& options) {
         continue;
       }
       std::printf(" %.2f |", hit_percent(*policy, spec, options));
-      std::fflush(stdout);
+      static_cast<void>(std::fflush(stdout));
     }
     std::printf("\n");
   }
@@ -144,10 +145,10 @@ int run(const Options& options) {
 int main(int argc, char** argv) {
   kvferry::hits::Options options;
   if (!kvferry::hits::read_options(argc, argv, options)) {
-    std::fputs(
+    static_cast<void>(std::fputs(
         "usage: hit_ratio_bench [--keys N] [--accesses N] [--share S] [--seed N] [--trace NAME] "
         "[--policy NAME]\n",
-        stderr);
+        stderr));
     return 2;
   }
   return kvferry::hits::run(options);

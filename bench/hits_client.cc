@@ -38,7 +38,7 @@ struct Options {
 };
 
 [[noreturn]] void die(const char* what) {
-  std::fprintf(stderr, "kvferry-hits: %s\n", what);
+  static_cast<void>(std::fprintf(stderr, "kvferry-hits: %s\n", what));
   std::exit(1);
 }
 
@@ -60,7 +60,7 @@ class Server {
   Server& operator=(const Server&) = delete;
   ~Server() { close(socket_); }
 
-  void send_all(std::string_view bytes) {
+  void send_all(std::string_view bytes) const {
     while (!bytes.empty()) {
       const ssize_t sent = send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
       if (sent <= 0) {
@@ -72,7 +72,7 @@ class Server {
 
   /// Whether the next get was a hit.
   bool read_reply() {
-    std::string_view line = read_line();
+    const std::string_view line = read_line();
     if (line == "END") {
       return false;
     }
@@ -127,7 +127,7 @@ class Player {
         spec_(spec),
         trace_(spec, options.seed),
         server_(options.port),
-        filler_(64 * 1024, 'v') {}
+        filler_(std::size_t{64} * 1024, 'v') {}
 
   void play() {
     const auto began = std::chrono::steady_clock::now();
@@ -230,9 +230,9 @@ std::optional<Options> read_options(int argc, char** argv) {
 int run(int argc, char** argv) {
   const std::optional<Options> options = read_options(argc, argv);
   if (!options.has_value()) {
-    std::fputs(
+    static_cast<void>(std::fputs(
         "usage: kvferry-hits --port PORT --trace NAME [--keys N] [--accesses N] [--seed N]\n",
-        stderr);
+        stderr));
     return 2;
   }
   for (const TraceSpec& spec : standard_traces(options->keys)) {
@@ -241,7 +241,7 @@ int run(int argc, char** argv) {
       return 0;
     }
   }
-  std::fputs("kvferry-hits: no such trace\n", stderr);
+  static_cast<void>(std::fputs("kvferry-hits: no such trace\n", stderr));
   return 2;
 }
 

@@ -90,37 +90,37 @@ void parse_replies(benchmark::State& state, ReplyKind kind, const std::string& r
   state.SetBytesProcessed(state.iterations() * static_cast<std::int64_t>(reply.size()));
 }
 
-void BM_ParseGet(benchmark::State& state) {
+void time_parse_get(benchmark::State& state) {
   parse_requests(state, get_of(1));
 }
-BENCHMARK(BM_ParseGet);
+BENCHMARK(time_parse_get);
 
-void BM_ParseGet10(benchmark::State& state) {
+void time_parse_get10(benchmark::State& state) {
   parse_requests(state, get_of(10));
 }
-BENCHMARK(BM_ParseGet10);
+BENCHMARK(time_parse_get10);
 
-void BM_ParseSet(benchmark::State& state) {
+void time_parse_set(benchmark::State& state) {
   parse_requests(state, set_of(1));
 }
-BENCHMARK(BM_ParseSet);
+BENCHMARK(time_parse_set);
 
-void BM_ParseSetNoreply(benchmark::State& state) {
+void time_parse_set_noreply(benchmark::State& state) {
   parse_requests(state, "set " + key_of(1) + " 0 0 2 noreply\r\nhi\r\n");
 }
-BENCHMARK(BM_ParseSetNoreply);
+BENCHMARK(time_parse_set_noreply);
 
-void BM_ParseDelete(benchmark::State& state) {
+void time_parse_delete(benchmark::State& state) {
   parse_requests(state, "delete " + key_of(1) + "\r\n");
 }
-BENCHMARK(BM_ParseDelete);
+BENCHMARK(time_parse_delete);
 
-void BM_ParseMetaGet(benchmark::State& state) {
+void time_parse_meta_get(benchmark::State& state) {
   parse_requests(state, "mg " + key_of(1) + " v t O1\r\n");
 }
-BENCHMARK(BM_ParseMetaGet);
+BENCHMARK(time_parse_meta_get);
 
-void BM_ParseMetaFlags(benchmark::State& state) {
+void time_parse_meta_flags(benchmark::State& state) {
   const std::string line = "mg " + key_of(1) + " v t f s k O1 T30\r\n";
   RequestParser parser{ParserLimits{}};
   const Request request = parser.parse(line).value();
@@ -130,9 +130,9 @@ void BM_ParseMetaFlags(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(BM_ParseMetaFlags);
+BENCHMARK(time_parse_meta_flags);
 
-void BM_WalkKeys10(benchmark::State& state) {
+void time_walk_keys10(benchmark::State& state) {
   const std::string line = get_of(10);
   RequestParser parser{ParserLimits{}};
   const Request request = parser.parse(line).value();
@@ -144,35 +144,35 @@ void BM_WalkKeys10(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * 10);
 }
-BENCHMARK(BM_WalkKeys10);
+BENCHMARK(time_walk_keys10);
 
-void BM_ParseReplyHit(benchmark::State& state) {
+void time_parse_reply_hit(benchmark::State& state) {
   parse_replies(state, ReplyKind::Retrieval, hits_of(1));
 }
-BENCHMARK(BM_ParseReplyHit);
+BENCHMARK(time_parse_reply_hit);
 
-void BM_ParseReplyHit10(benchmark::State& state) {
+void time_parse_reply_hit10(benchmark::State& state) {
   parse_replies(state, ReplyKind::Retrieval, hits_of(10));
 }
-BENCHMARK(BM_ParseReplyHit10);
+BENCHMARK(time_parse_reply_hit10);
 
-void BM_ParseReplyMiss(benchmark::State& state) {
+void time_parse_reply_miss(benchmark::State& state) {
   parse_replies(state, ReplyKind::Retrieval, "END\r\n");
 }
-BENCHMARK(BM_ParseReplyMiss);
+BENCHMARK(time_parse_reply_miss);
 
-void BM_ParseReplyStored(benchmark::State& state) {
+void time_parse_reply_stored(benchmark::State& state) {
   parse_replies(state, ReplyKind::Line, "STORED\r\n");
 }
-BENCHMARK(BM_ParseReplyStored);
+BENCHMARK(time_parse_reply_stored);
 
-void BM_ParseReplyMetaValue(benchmark::State& state) {
+void time_parse_reply_meta_value(benchmark::State& state) {
   parse_replies(state, ReplyKind::Meta,
                 "VA 100 t30 O1\r\n" + std::string(kValueBytes, 'v') + "\r\n");
 }
-BENCHMARK(BM_ParseReplyMetaValue);
+BENCHMARK(time_parse_reply_meta_value);
 
-void BM_ScanItems10(benchmark::State& state) {
+void time_scan_items10(benchmark::State& state) {
   const std::string reply = hits_of(10);
   ValueScanner scanner;
   for (auto _ : state) {
@@ -184,7 +184,7 @@ void BM_ScanItems10(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations() * 10);
 }
-BENCHMARK(BM_ScanItems10);
+BENCHMARK(time_scan_items10);
 
 }  // namespace
 }  // namespace kvferry::memcache

@@ -40,7 +40,7 @@ std::vector<ServerOptions> make_servers(std::int64_t count) {
   return servers;
 }
 
-void BM_HashKey(benchmark::State& state) {
+void time_hash_key(benchmark::State& state) {
   const auto kind = static_cast<HashKind>(state.range(0));
   const std::vector<std::string> keys = make_keys();
   std::size_t next = 0;
@@ -51,7 +51,7 @@ void BM_HashKey(benchmark::State& state) {
   state.SetItemsProcessed(state.iterations());
   state.SetBytesProcessed(state.iterations() * static_cast<std::int64_t>(kKeyBytes));
 }
-BENCHMARK(BM_HashKey)->ArgName("kind")->DenseRange(0, static_cast<int>(HashKind::Atol));
+BENCHMARK(time_hash_key)->ArgName("kind")->DenseRange(0, static_cast<int>(HashKind::Atol));
 
 void select_keys(benchmark::State& state, HashKind hash, DistributionKind distribution) {
   PlacementOptions options;
@@ -69,30 +69,30 @@ void select_keys(benchmark::State& state, HashKind hash, DistributionKind distri
   state.SetItemsProcessed(state.iterations());
 }
 
-void BM_SelectKetama(benchmark::State& state) {
+void time_select_ketama(benchmark::State& state) {
   select_keys(state, HashKind::Fnv1a_64, DistributionKind::Ketama);
 }
-BENCHMARK(BM_SelectKetama)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
+BENCHMARK(time_select_ketama)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
-void BM_SelectKetamaXxh3(benchmark::State& state) {
+void time_select_ketama_xxh3(benchmark::State& state) {
   select_keys(state, HashKind::Xxh3, DistributionKind::Ketama);
 }
-BENCHMARK(BM_SelectKetamaXxh3)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
+BENCHMARK(time_select_ketama_xxh3)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
-void BM_SelectModula(benchmark::State& state) {
+void time_select_modula(benchmark::State& state) {
   select_keys(state, HashKind::Fnv1a_64, DistributionKind::Modula);
 }
-BENCHMARK(BM_SelectModula)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
+BENCHMARK(time_select_modula)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
-void BM_SelectJump(benchmark::State& state) {
+void time_select_jump(benchmark::State& state) {
   select_keys(state, HashKind::Xxh3, DistributionKind::Jump);
 }
-BENCHMARK(BM_SelectJump)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
+BENCHMARK(time_select_jump)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
-void BM_SelectRendezvous(benchmark::State& state) {
+void time_select_rendezvous(benchmark::State& state) {
   select_keys(state, HashKind::Xxh3, DistributionKind::Rendezvous);
 }
-BENCHMARK(BM_SelectRendezvous)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
+BENCHMARK(time_select_rendezvous)->ArgName("servers")->Arg(2)->Arg(16)->Arg(100);
 
 }  // namespace
 }  // namespace kvferry::placement

@@ -40,7 +40,7 @@ void fill(Store& store, const std::vector<std::string>& keys, std::size_t value_
   }
 }
 
-void BM_StoreGetHit(benchmark::State& state) {
+void time_store_get_hit(benchmark::State& state) {
   Store store(StoreConfig{.limit_bytes = kLimitBytes});
   const std::vector<std::string> keys = make_keys(state.range(1));
   fill(store, keys, static_cast<std::size_t>(state.range(0)));
@@ -53,14 +53,14 @@ void BM_StoreGetHit(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(BM_StoreGetHit)
+BENCHMARK(time_store_get_hit)
     ->ArgNames({"value_bytes", "items"})
     ->Args({100, 1'000})
     ->Args({100, 500'000})
     ->Args({1'000, 100'000})
     ->Args({8'000, 10'000});
 
-void BM_StoreGetMiss(benchmark::State& state) {
+void time_store_get_miss(benchmark::State& state) {
   Store store(StoreConfig{.limit_bytes = kLimitBytes});
   fill(store, make_keys(500'000), 100);
   const std::string absent = "absent";
@@ -70,10 +70,10 @@ void BM_StoreGetMiss(benchmark::State& state) {
   }
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(BM_StoreGetMiss);
+BENCHMARK(time_store_get_miss);
 
 /// More keys than fit make every set evict; fewer make it overwrite.
-void BM_StoreSet(benchmark::State& state) {
+void time_store_set(benchmark::State& state) {
   Store store(StoreConfig{.limit_bytes = kLimitBytes});
   const std::vector<std::string> keys = make_keys(state.range(1));
   const std::string value(static_cast<std::size_t>(state.range(0)), 'v');
@@ -89,7 +89,7 @@ void BM_StoreSet(benchmark::State& state) {
       static_cast<double>(stats.allocated_bytes) / static_cast<double>(stats.curr_items);
   state.SetItemsProcessed(state.iterations());
 }
-BENCHMARK(BM_StoreSet)
+BENCHMARK(time_store_set)
     ->ArgNames({"value_bytes", "items"})
     ->Args({100, 1'000})
     ->Args({100, 500'000})

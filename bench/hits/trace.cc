@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <utility>
 
 namespace kvferry::hits {
 namespace {
@@ -57,7 +58,7 @@ void append_key(std::uint64_t key, std::string& out) {
   out.append(text.data(), text.size());
 }
 
-Trace::Trace(const TraceSpec& spec, std::uint64_t seed) : spec_(spec), state_(mix(seed)) {
+Trace::Trace(TraceSpec spec, std::uint64_t seed) : spec_(std::move(spec)), state_(mix(seed)) {
   sums_.reserve(spec_.keys);
   double sum = 0;
   for (std::uint32_t rank = 1; rank <= spec_.keys; ++rank) {

@@ -44,7 +44,7 @@ std::uint64_t mix(std::uint64_t number) noexcept;
 
 class Trace {
  public:
-  Trace(const TraceSpec& spec, std::uint64_t seed);
+  Trace(TraceSpec spec, std::uint64_t seed);
   Access next();
   /// Bytes of all steady items: keys and values.
   std::uint64_t steady_bytes() const;

@@ -15,14 +15,14 @@ base::WallTime clock_at_five() {
 }
 
 struct Watcher {
-  explicit Watcher(Hub& hub, StreamMask mask) : hub_(hub) {
+  explicit Watcher(Hub& watched, StreamMask mask) : hub(watched) {
     feed = hub.subscribe(mask, [this] { ++wakes; });
   }
-  ~Watcher() { hub_.unsubscribe(feed); }
+  ~Watcher() { hub.unsubscribe(feed); }
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
 
-  Hub& hub_;
+  Hub& hub;
   std::shared_ptr<Feed> feed;
   int wakes = 0;
 };

@@ -12,12 +12,12 @@ class ClaimsTest : public testing::Test {
  protected:
   void put(std::string key, std::string value = {}) {
     const etcd::Entry entry{
-        .key = std::move(key), .value = std::move(value), .revision = ++revision};
-    ASSERT_TRUE(claims.apply({&entry, 1}, now));
+        .key = std::move(key), .value = std::move(value), .revision = ++revision_};
+    ASSERT_TRUE(claims_.apply({&entry, 1}, now_));
   }
   void erase(std::string key) {
-    const etcd::Entry entry{.key = std::move(key), .revision = ++revision, .is_deleted = true};
-    ASSERT_TRUE(claims.apply({&entry, 1}, now));
+    const etcd::Entry entry{.key = std::move(key), .revision = ++revision_, .is_deleted = true};
+    ASSERT_TRUE(claims_.apply({&entry, 1}, now_));
   }
   void join() {
     put("/tokens/d/r/1", "a:1:r:d:1");
@@ -26,7 +26,8 @@ class ClaimsTest : public testing::Test {
   }
   /// What the next transaction compares.
   std::string conditions(bool is_lease_new = false) const {
-    const auto transaction = claims.next_transaction(9, is_lease_new).value_or(etcd::Transaction());
+    const auto transaction =
+        claims_.next_transaction(9, is_lease_new).value_or(etcd::Transaction());
     std::string text;
     for (const etcd::Entry& entry : transaction.expected) {
       text.append(entry.key).append("@").append(std::to_string(entry.revision)).append(" ");
@@ -34,15 +35,15 @@ class ClaimsTest : public testing::Test {
     return text;
   }
 
-  Claims claims{"/", parse_seed("a:1:r:d:1,2").value(), kGrace};
-  std::int64_t revision = 0;
-  base::SteadyTime now{};
+  Claims claims_{"/", parse_seed("a:1:r:d:1,2").value(), kGrace};
+  std::int64_t revision_ = 0;
+  base::SteadyTime now_{};
 };
 
 TEST_F(ClaimsTest, FreeTokensAreClaimedTogetherAndOnceALease) {
   EXPECT_EQ(conditions(), "/tokens/d/r/1@0 /tokens/d/r/2@0 ");
   join();
-  EXPECT_TRUE(claims.is_granted());
+  EXPECT_TRUE(claims_.is_granted());
   EXPECT_EQ(conditions(), "");
   EXPECT_NE(conditions(true), "");
 }
@@ -50,10 +51,10 @@ TEST_F(ClaimsTest, FreeTokensAreClaimedTogetherAndOnceALease) {
 TEST_F(ClaimsTest, ATokenIsTakenOverOnlyWhileItsOwnerIsGone) {
   put("/tokens/d/r/2", "b:1:r:d:2");
   put("/alive/b:1");
-  EXPECT_EQ(claims.rival(), "b:1");
+  EXPECT_EQ(claims_.rival(), "b:1");
   EXPECT_EQ(conditions(), "");
   erase("/alive/b:1");
-  EXPECT_EQ(claims.seeds().size(), 1U);
+  EXPECT_EQ(claims_.seeds().size(), 1U);
   EXPECT_EQ(conditions(), "/tokens/d/r/1@0 /tokens/d/r/2@1 /alive/b:1@0 ");
 }
 
@@ -68,20 +69,20 @@ TEST_F(ClaimsTest, TokensOfAnEarlierFileAreReleased) {
 
 TEST_F(ClaimsTest, AVanishedClaimCountsForTheGracePeriod) {
   put("/tokens/d/r/1", "b:1:r:d:1");
-  ASSERT_TRUE(claims.replace({}, now));
-  EXPECT_FALSE(claims.expire(now + kGrace - base::Millis(1)));
-  EXPECT_EQ(claims.seeds().size(), 1U);
+  ASSERT_TRUE(claims_.replace({}, now_));
+  EXPECT_FALSE(claims_.expire(now_ + kGrace - base::Millis(1)));
+  EXPECT_EQ(claims_.seeds().size(), 1U);
   EXPECT_EQ(conditions(), "");
-  EXPECT_TRUE(claims.expire(now + kGrace));
-  EXPECT_TRUE(claims.seeds().empty());
+  EXPECT_TRUE(claims_.expire(now_ + kGrace));
+  EXPECT_TRUE(claims_.seeds().empty());
   EXPECT_NE(conditions(), "");
 }
 
 TEST_F(ClaimsTest, BadClaimsAreIgnoredAndOverwritten) {
   put("/tokens/d/r/1", "nonsense");
   put("/tokens/d/r/5", "b:1:r:d:6");
-  EXPECT_EQ(claims.bad_count(), 2U);
-  EXPECT_TRUE(claims.seeds().empty());
+  EXPECT_EQ(claims_.bad_count(), 2U);
+  EXPECT_TRUE(claims_.seeds().empty());
   EXPECT_EQ(conditions(), "/tokens/d/r/1@1 /tokens/d/r/2@0 ");
 }
 
@@ -90,7 +91,7 @@ TEST_F(ClaimsTest, KeysAreLimited) {
     put(std::to_string(number));
   }
   const etcd::Entry more{.key = "more", .revision = 1};
-  EXPECT_FALSE(claims.apply({&more, 1}, now));
+  EXPECT_FALSE(claims_.apply({&more, 1}, now_));
 }
 
 TEST(Claims, NamesMustBeReadBackAsTheyAre) {

@@ -1,5 +1,7 @@
 #include "ring/topology/ring_changes.h"
 
+#include <cmath>
+
 #include <gtest/gtest.h>
 
 #include "tests/unit/ring/topology/ring_data.h"
@@ -18,7 +20,7 @@ std::string text_of(const std::vector<RingMove>& moves) {
   std::string text;
   for (const RingMove& move : moves) {
     text += move.rack + ":" + move.from + ">" + move.to + " " +
-            std::to_string(static_cast<int>(move.share * 1000 + 0.5)) + "\n";
+            std::to_string(std::lround(move.share * 1000)) + "\n";
   }
   return text;
 }

@@ -118,7 +118,7 @@ TEST(BinaryMetaRequest, KeysThatNoLineCanHoldAreEncoded) {
 }
 
 TEST(BinaryMetaRequest, EncodedKeysAreAsLongAsTheirTakerWantsThem) {
-  for (const std::size_t size : {186, 187, 250}) {
+  for (const std::size_t size : {186U, 187U, 250U}) {
     const std::string key(size, ' ');
     std::array<char, 400> space{};
     const std::string line =

@@ -94,7 +94,7 @@ TEST(BinaryRequest, RefusesOtherArguments) {
 }
 
 TEST(BinaryRequest, AKeyHasAtMost250Bytes) {
-  for (const std::size_t size : {249, 250, 251}) {
+  for (const std::size_t size : {249U, 250U, 251U}) {
     const std::string key(size, 'k');
     EXPECT_EQ(parse_request(request_packet({.opcode = 0x00, .key = key}), {}).is_done(),
               size <= 250);
@@ -132,7 +132,7 @@ TEST(BinaryRequest, KnowsByTheFirstByteThatItIsNone) {
 }
 
 TEST(BinaryRequest, ValuesOverTheLimitAreSkipped) {
-  for (const std::size_t size : {15, 16, 17}) {
+  for (const std::size_t size : {15U, 16U, 17U}) {
     const std::string value(size, 'v');
     const std::string bytes =
         request_packet({.opcode = 0x02, .extras = k8, .key = "key", .value = value});
@@ -149,7 +149,7 @@ TEST(BinaryRequest, ValuesOverTheLimitAreSkipped) {
 }
 
 TEST(BinaryRequest, ValuesOverTheThresholdNeedNotBeThere) {
-  for (const std::size_t size : {7, 8, 9}) {
+  for (const std::size_t size : {7U, 8U, 9U}) {
     const std::string value(size, 'v');
     const std::string bytes = request_packet({.opcode = 0x0e, .key = "key", .value = value});
     const auto parsed = parse_request(bytes.substr(0, kHeaderBytes + 3), {.stream_bytes_min = 8});
