@@ -25,12 +25,12 @@ constexpr std::array<std::string_view, 4> kLongNames{"ZREVRANGEBYSCORE", "GEORAD
 constexpr std::array<std::string_view, 4> kOtherNames{"JSON.GET", "FT.SEARCH", "FOO",
                                                       "a-name-that-is-longer-than-any"};
 
-template <std::size_t count>
-void resolve_names(benchmark::State& state, const std::array<std::string_view, count>& names) {
+template <std::size_t Count>
+void resolve_names(benchmark::State& state, const std::array<std::string_view, Count>& names) {
   std::size_t at = 0;
   std::array<std::string_view, 2> args{"", "key"};
   for (auto unused : state) {
-    args[0] = names[at++ % count];
+    args[0] = names[at++ % Count];
     benchmark::DoNotOptimize(resolve(args).command);
   }
 }

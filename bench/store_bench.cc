@@ -20,6 +20,7 @@ constexpr std::size_t kLimitBytes = std::size_t{256} * 1024 * 1024;
 
 std::vector<std::string> make_keys(std::int64_t count) {
   std::vector<std::string> keys;
+  keys.reserve(static_cast<std::size_t>(count));
   for (std::int64_t i = 0; i < count; ++i) {
     keys.push_back("key_" + std::to_string(i * 7919 % count));
   }
@@ -44,7 +45,7 @@ void time_store_get_hit(benchmark::State& state) {
   Store store(StoreConfig{.limit_bytes = kLimitBytes});
   const std::vector<std::string> keys = make_keys(state.range(1));
   fill(store, keys, static_cast<std::size_t>(state.range(0)));
-  Copy copy;
+  Copy copy{};
   std::size_t at = 0;
   for (auto _ : state) {
     auto result = store.read(Key(keys[at]), {}, kNow, ItemVisitor::to<&Copy::on_item>(&copy));
