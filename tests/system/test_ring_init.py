@@ -165,6 +165,17 @@ def test_a_change_keeps_the_passwords_of_files_that_name_another_one_for_clients
     assert "user default on >file:/etc/kvferry/app.pw" in contents("next")["10.0.4.2/kvferry.yml"]
 
 
+@pytest.mark.parametrize("logins", ['  users:\n  - "user default on >secret allkeys +@all"\n', "  acl_file: /etc/users\n"])
+def test_a_change_stops_if_the_ring_has_users_and_their_password_file_is_gone(logins):
+    init("--passwords", *HOSTS)
+    Path("ring/app.pw").unlink()
+    for file in Path("ring").glob("*/kvferry.yml"):
+        file.write_text(file.read_text().partition("  users:")[0] + logins)
+    done = run("ring", "init", "--from", "ring", "--out", "next", "10.0.4.2:d:dc1")
+    assert done.returncode == 1 and "ring/app.pw" in done.stderr, done.stderr
+    assert not Path("next").exists()
+
+
 def test_a_weak_ring_gets_warnings():
     warnings = init("one.test:a:dc1", "two.test:b:dc1").stderr
     assert all(text in warnings for text in ("fewer than 3 racks", "--tls and --passwords", "all IPv4 interfaces"))

@@ -181,6 +181,9 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                     paths.front()));
   }
   const ring::NodeConfig& node = files.nodes.front().node;
+  const auto mentions = [&](std::string_view word) {
+    return text->find(word) != std::string::npos;
+  };
   RingSetup setup{.nodes = survey.nodes,
                   .ordering_datacenter = node.convergence.ordering_datacenter,
                   .store = setup_store_of(files.nodes.front()),
@@ -188,15 +191,15 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),
-                  .has_admin_token = text->find("/admin.pw") != std::string::npos};
-  // The operator may have changed the name of the clients' password in the file. The token alone
-  // proves nothing, because a ring without passwords gets one when its admin port is opened.
+                  .has_admin_token = mentions("/admin.pw")};
+  // The token alone proves nothing, because a ring without passwords gets one when its admin port
+  // is opened. Any sign of logins beside it counts, so that no new node is left open to clients.
   std::error_code ignored;
-  setup.has_passwords =
-      text->find("/app.pw") != std::string::npos ||
-      (setup.has_admin_token && std::filesystem::exists(directory + "/app.pw", ignored));
+  const bool has_logins = mentions("users:") || mentions("acl_file:") ||
+                          std::filesystem::exists(directory + "/app.pw", ignored);
+  setup.has_passwords = mentions("/app.pw") || (setup.has_admin_token && has_logins);
   const auto data = std::filesystem::path(node.convergence.hint_dir).parent_path();
-  if (data != kPackageDataDirectory || text->find("takeover_socket") == std::string::npos) {
+  if (data != kPackageDataDirectory || !mentions("takeover_socket")) {
     setup.home = setup.is_trial() ? data.parent_path() : data;
   }
   for (const config::RingNodeFile& file : files.nodes) {
