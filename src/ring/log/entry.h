@@ -14,6 +14,7 @@
 #include "core/base/check.h"
 #include "ring/log/history.h"
 #include "ring/log/position.h"
+#include "ring/model/codec.h"
 #include "ring/model/version.h"
 
 namespace kvferry::convergence::log {
@@ -41,11 +42,13 @@ struct Entry {
   bool needs_other_datacenters = false;  // A majority of the voters is not enough for the reply.
   std::string effects{};                 // As in model/batch.h. The log does not look inside.
   std::string replies{};
+  bool is_flush = false;  // It has no effects, and needs protocol 5.
 
   std::size_t bytes() const noexcept { return sizeof(Entry) + effects.size() + replies.size(); }
   static auto fields(auto& self) {
-    return std::tie(self.position, self.time, self.submission, self.needs_other_datacenters,
-                    self.effects, self.replies);
+    return std::tuple_cat(std::tie(self.position, self.time, self.submission),
+                          std::tuple(FlagPair{self.needs_other_datacenters, self.is_flush}),
+                          std::tie(self.effects, self.replies));
   }
 };
 
@@ -70,6 +73,9 @@ struct HardState {
   Incarnations incarnations{};
   /// An earlier release cannot read it, so it is set only with node state format 4.
   std::optional<Provenance> provenance{};
+  /// The time of the log's flush entry, or 0 if it has none. No request follows that entry, and
+  /// once it is committed, the ring enters the epoch of that time. It needs protocol 5.
+  std::uint64_t flush_time = 0;
 
   /// Moves to `entry`, which must follow the position.
   void advance(const Entry& entry) {
@@ -77,6 +83,10 @@ struct HardState {
     lineage.extend(entry.position);
     position = entry.position;
     time = std::max(time, entry.time);
+    note_flush(entry);
+  }
+  void note_flush(const Entry& entry) noexcept {
+    flush_time = entry.is_flush ? entry.time : flush_time;
   }
   /// Records that the term `name` has committed its entries up to `sequence`. Returns whether that
   /// is news, which it is not for a term without an id.
@@ -92,16 +102,18 @@ struct HardState {
   }
   /// Whether a decoded hard state has the form that the log assumes.
   bool is_well_formed() const noexcept {
-    const bool is_in_range =
-        standing <= Standing::Lost && term <= kTermMax && position.sequence <= kCounterMax;
+    const bool is_in_range = standing <= Standing::Lost && term <= kTermMax &&
+                             position.sequence <= kCounterMax && flush_time <= kCounterMax;
     const bool has_lineage = lineage.is_well_formed() && lineage.ends_with(position);
     const bool has_history = !provenance || provenance->history.is_well_formed();
     return is_in_range && has_lineage && has_history && position.term <= term;
   }
 
   static auto fields(auto& self) {
-    return std::tie(self.standing, self.term, self.voted_for, self.position, self.time,
-                    self.lineage, self.incarnations, self.provenance);
+    return std::tuple_cat(std::tie(self.standing),
+                          std::tuple(WithExtra{self.term, self.flush_time}),
+                          std::tie(self.voted_for, self.position, self.time, self.lineage,
+                                   self.incarnations, self.provenance));
   }
 };
 

@@ -155,6 +155,10 @@ void Follower::join(const Heartbeat& heartbeat) {
       journal.edit().position = *common;
       journal.edit().lineage.cut(*common);
     }
+    // The replica may skip a flush entry, or give its own up.
+    if (hard_state.flush_time != heartbeat.flush_time) {
+      journal.edit().flush_time = heartbeat.flush_time;
+    }
     journal.tail() = Tail(heartbeat.last);
     stage_ = Stage::Marking;
     time_ = heartbeat.time;
@@ -242,7 +246,7 @@ void Follower::hold_own_answers(const Work& work) {
   }
   for (const Entry& done : work.entries) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
-    if (entry.submission.coordinator != context_.id()) {
+    if (entry.submission.coordinator != context_.id() || entry.is_flush) {
       continue;
     }
     // The conditions are those of Leader::try_answer(). A majority commits only an entry of the

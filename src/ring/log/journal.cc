@@ -58,7 +58,8 @@ const Work& Journal::publish(base::SteadyTime now) {
                     .submission = entry.submission,
                     .needs_other_datacenters = entry.needs_other_datacenters,
                     .effects = std::exchange(entry.effects, {}),
-                    .replies = std::exchange(entry.replies, {})},
+                    .replies = std::exchange(entry.replies, {}),
+                    .is_flush = entry.is_flush},
                    now);
     }
   }

@@ -76,7 +76,8 @@ void Leader::on_submission(Submission submission) {
   } else {
     open_.insert(submission.id);
     KVF_CHECK(entry == nullptr || !tuning.has(Safeguard::StoredReplies));
-    queued_.push_back(std::move(submission));
+    const bool is_awaited = submission.is_flush && context_.now < awaits_flush_until_;
+    queued_.insert(is_awaited ? queued_.begin() : queued_.end(), std::move(submission));
   }
 }
 
@@ -86,8 +87,8 @@ bool Leader::answer_without_entry(const Submission& submission, std::string repl
   // The replies of an earlier attempt count, because it may have had an effect.
   const bool may_have_run = open_.contains(submission.id) || tail.find(submission.id) != nullptr ||
                             tail.base() > submission.after;
-  const bool takes_requests =
-      !context_.is_closed && !pause_ && open_.size() < context_.tuning.unanswered_max;
+  const bool takes_requests = !context_.is_closed && !pause_ && !is_flushing() &&
+                              open_.size() < context_.tuning.unanswered_max;
   if (may_have_run || !takes_requests) {
     return false;
   }
@@ -109,6 +110,21 @@ bool Leader::needs_round(const Submission& submission) const {
          context_.tuning.has(Safeguard::ReadRound);
 }
 
+/// A flush runs only at the position that its coordinator has seen. A message that arrives after
+/// its client has got an error could otherwise erase later writes. The answer names the present
+/// position, and the leader stays there until the coordinator has had time to ask again.
+bool Leader::admit_next() {
+  const auto is_late = [this](const Submission& submission) {
+    return submission.is_flush && submission.after != context_.hard_state().position &&
+           context_.tuning.has(Safeguard::FlushAtSeenPosition);
+  };
+  for (; !queued_.empty() && is_late(queued_.front()); queued_.pop_front()) {
+    await(queued_.front(), first_, {});
+    awaits_flush_until_ = context_.now + context_.tuning.election_timeout;
+  }
+  return !queued_.empty() && (queued_.front().is_flush || context_.now >= awaits_flush_until_);
+}
+
 void Leader::execute_queued() {
   Journal& journal = context_.journal;
   const Tuning& tuning = context_.tuning;
@@ -118,8 +134,10 @@ void Leader::execute_queued() {
   // No entry can be committed while too many followers are copying. They would copy such writes key
   // by key, and keep only a part of one if this store failed meanwhile. Only the term's empty entry
   // may run then, because the followers need it to join.
-  const bool is_held = !tracker_.can_commit();
-  if (is_held && queued_.front().id != SubmissionId{}) {
+  // Nor does any request follow a flush entry. Some node may have entered its epoch already, which
+  // would erase a write and make a read stale.
+  const bool is_held = !tracker_.can_commit() || is_flushing();
+  if ((is_held && queued_.front().id != SubmissionId{}) || !admit_next()) {
     return;
   }
   journal.work().committed = committed();
@@ -133,12 +151,13 @@ void Leader::execute_queued() {
     Submission& submission = queued_.front();
     // A retry may be what broke the last leader's store. It runs alone, so that no other submission
     // is blamed if it breaks this store too.
-    const bool runs_alone = submission.has_outlasted_leader() && lone_retries_ < kLoneRetriesMax;
+    const bool is_suspect = submission.has_outlasted_leader() && lone_retries_ < kLoneRetriesMax;
+    const bool runs_alone = is_suspect || submission.is_flush;
     if (runs_alone && !journal.work().jobs.empty()) {
       break;
     }
     const bool follows_write = assigned_ != context_.hard_state().position.sequence;
-    if (follows_write && is_held) {
+    if (is_held && !journal.work().jobs.empty()) {
       break;
     }
     // Watched keys are inspected before the work, so the check would miss a write within it.
@@ -146,7 +165,8 @@ void Leader::execute_queued() {
         journal.storage().may_write_watched(journal.work(), submission)) {
       break;
     }
-    lone_retries_ += runs_alone ? 1 : 0;
+    KVF_CHECK(!is_flushing() || submission.id == SubmissionId{});
+    lone_retries_ += is_suspect ? 1 : 0;
     bytes += runs_alone ? tuning.work_bytes_max : submission.requests.size();
     if (!submission.is_read) {
       ++assigned_;
@@ -155,7 +175,8 @@ void Leader::execute_queued() {
     }
     Entry entry{.position = {context_.hard_state().term, assigned_},
                 .submission = submission.id,
-                .needs_other_datacenters = (submission.datacenters & ~own_datacenter()) != 0};
+                .needs_other_datacenters = (submission.datacenters & ~own_datacenter()) != 0,
+                .is_flush = submission.is_flush};
     journal.work().jobs.push_back({std::move(submission), std::move(entry)});
   }
   journal.begin(context_.now);
@@ -176,6 +197,9 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
                                                 .sequence = sequence,
                                                 .replies = std::move(replies),
                                                 .began = context_.now});
+  if (submission.is_flush) {
+    waiter.replies = encode(encode(context_.hard_state().flush_time));
+  }
   if (!submission.is_read) {
     waiter.datacenters = submission.datacenters | own_datacenter();
     waiter.home = home_of(submission);
@@ -261,7 +285,7 @@ bool Leader::is_at_home(const Waiter& waiter) const {
 /// The answer waits briefly for the home member, because the client reads from it at DC_ONE and
 /// expects to find its own write there.
 bool Leader::awaits_home(const Waiter& waiter) const {
-  return waiter.home && !is_at_home(waiter) && tracker_.keeps_up(*waiter.home) &&
+  return waiter.home && !is_at_home(waiter) && !is_flushing() && tracker_.keeps_up(*waiter.home) &&
          context_.now - waiter.began < context_.tuning.home_grace;
 }
 
@@ -282,8 +306,8 @@ bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
   KVF_CHECK(!waiter.is_write() || confirmed.sequence >= first_ ||
             !context_.tuning.has(Safeguard::CommitInOwnTerm));
   // The leader sends no answer to a coordinator that has taken the replies from the entry, in
-  // Follower::answer_own_clients().
-  const bool coordinator_has_replies = waiter.home_answers && is_at_home(waiter);
+  // Follower::answer_own_clients(). A flush may end that follower first.
+  const bool coordinator_has_replies = waiter.home_answers && is_at_home(waiter) && !is_flushing();
   if (waiter.is_write() && waiter.sequence <= context_.discarded) {
     // An unordered update may have replaced this write on a voter.
     answer(waiter.id, Answer::Kind::Unknown);
@@ -302,6 +326,16 @@ void Leader::answer_waiters() {
     const bool is_finished = try_answer(waiter, confirmed);
     return is_finished && open_.erase(waiter.id) != 0;
   });
+}
+
+/// Every later leader has a committed flush entry, and so serves nothing in this epoch. Before the
+/// commit, the others could go on without the entry, and an epoch would erase their writes.
+bool Leader::has_decided_flush() const {
+  if (!is_flushing() || !has_begun()) {
+    return false;
+  }
+  return committed() == context_.hard_state().position.sequence ||
+         !context_.tuning.has(Safeguard::FlushAfterCommit);
 }
 
 bool Leader::is_busy() const {

@@ -44,6 +44,8 @@ class Leader {
   bool is_busy() const;
   /// Whether its store has the term's first entry, which the followers need in order to join.
   bool has_begun() const { return context_.hard_state().position.sequence >= first_; }
+  /// As in Replica.
+  bool has_decided_flush() const;
   /// Whether the other voters have formed a majority without this one for at least `duration`.
   bool is_dispensable(base::Millis duration) const;
   /// Returns the submissions that wait for the store, and so have had no effect.
@@ -87,6 +89,10 @@ class Leader {
   /// Sends the entries so far to the followers that the reply to this write waits for.
   void replicate(const Submission& submission);
   Waiter& await(const Submission& submission, Sequence sequence, std::string replies);
+  bool is_flushing() const noexcept { return context_.hard_state().flush_time != 0; }
+  /// Answers the flushes at the head of the queue that come too late, and returns whether the
+  /// submission after them may run.
+  bool admit_next();
   void execute_queued();
   Sequence committed() const;
   bool is_stored(const Waiter& waiter) const;
@@ -114,6 +120,7 @@ class Leader {
   std::unordered_set<SubmissionId, SubmissionIdHash> open_;
   std::optional<Pause> pause_;
   base::SteadyTime next_pause_at_{};
+  base::SteadyTime awaits_flush_until_{};  // Other requests wait meanwhile.
 };
 
 }  // namespace kvferry::convergence::log

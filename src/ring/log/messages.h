@@ -35,10 +35,12 @@ struct Heartbeat {
   std::uint64_t time = 0;  // and none up to it is later.
   Sequence stable = 0;     // All members have stored this entry.
   std::optional<Provenance> provenance{};  // It needs protocol 4.
+  std::uint64_t flush_time = 0;            // As in HardState, at `last`.
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.round, self.lineage, self.oldest, self.sent, self.last,
-                    self.time, self.stable, self.provenance);
+    return std::tuple_cat(std::tuple(WithExtra{self.term, self.flush_time}),
+                          std::tie(self.round, self.lineage, self.oldest, self.sent, self.last,
+                                   self.time, self.stable, self.provenance));
   }
 };
 
@@ -159,14 +161,18 @@ struct Submission {
   bool is_compound = false;
   /// The leader's node inspects those before the work, so no write of them precedes it there.
   bool has_watched_keys = false;
+  /// It has no requests, and needs protocol 5. Its one reply is the encoded HardState::flush_time,
+  /// or 0 if the log has grown since `after`. The coordinator must then submit a new one at once.
+  bool is_flush = false;
 
   /// Whether the leader of an earlier term may have begun the requests, and has not answered.
   bool has_outlasted_leader() const noexcept { return after.term < term; }
 
   static auto fields(auto& self) {
-    return std::tie(self.id, self.term, self.after, self.datacenters, self.is_read, self.is_bulk,
-                    self.confirms_term, self.home, self.needs, self.deadline_unix_ms, self.requests,
-                    self.is_compound, self.has_watched_keys);
+    return std::tuple_cat(std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
+                                   self.is_bulk, self.confirms_term, self.home, self.needs,
+                                   self.deadline_unix_ms, self.requests, self.is_compound),
+                          std::tuple(FlagPair{self.has_watched_keys, self.is_flush}));
   }
 };
 

@@ -68,6 +68,9 @@ struct Work {
   /// Moves `to` past the work's entries. A copying replica keeps its old position.
   void advance(HardState& to) const {
     if (to.standing != Standing::Current) {
+      for (const Entry& entry : entries) {
+        to.note_flush(entry);
+      }
       return;
     }
     for (const Job& job : jobs) {

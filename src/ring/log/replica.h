@@ -95,6 +95,8 @@ class Replica {
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }
+  /// Whether it leads, and has committed the log's flush entry and answered all writes.
+  bool has_decided_flush() const { return leader_ && leader_->has_decided_flush(); }
   bool is_leader() const noexcept { return leader_.has_value(); }
   /// Whether it leads voters that could store an entry while its own fsync runs.
   bool sends_unsynced() const {

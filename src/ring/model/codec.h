@@ -43,6 +43,17 @@ struct FlagPair {
 template <typename Bool>
 FlagPair(Bool&, Bool&) -> FlagPair<Bool>;
 
+/// A number below 2^31, and an extra one that takes no byte while it is 0. The first number's top
+/// bit announces the second, so an earlier release finds the first one out of range.
+template <typename Number, typename Extra>
+struct WithExtra {
+  Number& number;
+  Extra& extra;
+};
+template <typename Number, typename Extra>
+WithExtra(Number&, Extra&) -> WithExtra<Number, Extra>;
+inline constexpr std::uint32_t kHasExtraBit = 1U << 31U;
+
 /// Appends encoded values to `out`, which must outlive the encoder.
 class Encoder {
  public:
@@ -76,6 +87,12 @@ class Encoder {
   }
   void put(FlagPair<const bool> flags) {
     put(static_cast<std::uint8_t>((flags.low ? 1 : 0) | (flags.high ? 2 : 0)));
+  }
+  void put(WithExtra<const std::uint32_t, const std::uint64_t> pair) {
+    put(pair.number | (pair.extra == 0 ? 0 : kHasExtraBit));
+    if (pair.extra != 0) {
+      put(pair.extra);
+    }
   }
   template <Composite T>
   void put(const T& value) {
@@ -151,6 +168,15 @@ class Decoder {
     flags.low = (byte & 1U) != 0;
     flags.high = (byte & 2U) != 0;
     return is_sound;
+  }
+  bool get(WithExtra<std::uint32_t, std::uint64_t> pair) noexcept {
+    pair.extra = 0;
+    if (!get(pair.number)) {
+      return false;
+    }
+    const bool has_extra = (pair.number & kHasExtraBit) != 0;
+    pair.number &= ~kHasExtraBit;
+    return !has_extra || (get(pair.extra) && pair.extra != 0);
   }
   template <Composite T>
   bool get(T& value) {

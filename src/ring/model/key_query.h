@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -34,6 +35,16 @@ struct KeyQuery {
     return std::tie(self.kind, self.database, self.cursor, self.words);
   }
 };
+
+/// A page of a walk over a whole database has about this many keys.
+inline constexpr std::size_t kWalkPageKeys = 1024;
+
+inline KeyQuery whole_walk(KeyQuery::Kind kind, std::uint32_t database,
+                           std::string_view pattern = "*") {
+  return {.kind = kind,
+          .database = database,
+          .words = {"SCAN", "MATCH", std::string(pattern), "COUNT", std::to_string(kWalkPageKeys)}};
+}
 
 struct KeyPage {
   std::string error{};               // The store's reply, if it has refused the command.

@@ -392,8 +392,10 @@ struct FlushReply {
   bool is_done = false;
   /// Only for the zero epoch. An earlier release leaves it out.
   std::optional<FlushRefusals> refusals{};
+  /// Only in protocol 5, and after `refusals`: FlushRefusals::databases.
+  std::optional<std::vector<std::uint32_t>> databases{};
 
-  static auto fields(auto& self) { return std::tie(self.is_done, self.refusals); }
+  static auto fields(auto& self) { return std::tie(self.is_done, self.refusals, self.databases); }
 };
 
 /// Makes the receiver empty its store and enter a new epoch. The zero epoch changes nothing, and

@@ -11,6 +11,7 @@ namespace {
 constexpr NodeId kLogPhaseId = 2;
 constexpr NodeId kItemLimitId = 3;
 constexpr NodeId kTailOfferId = 4;
+constexpr NodeId kFlushOfferId = 5;
 
 /// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
 /// with it.
@@ -52,6 +53,9 @@ Status to_wire(NodeStatus status) {
   if (status.offers_tail) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kTailOfferId});
   }
+  if (status.offers_flush) {
+    wire.incarnations.insert(wire.incarnations.begin(), {.node = kFlushOfferId});
+  }
   if (status.item_bytes_max) {
     wire.incarnations.insert(wire.incarnations.begin(),
                              {.node = kItemLimitId, .stamp = {.time = *status.item_bytes_max}});
@@ -79,6 +83,7 @@ NodeStatus from_wire(Status wire) {
                     .log = std::move(wire.log),
                     .tail = std::move(wire.tail)};
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
+  status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
   status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
   if (const std::optional<std::uint64_t> phase = take_number(status.incarnations, kLogPhaseId)) {
     status.log_phase =

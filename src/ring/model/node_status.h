@@ -39,6 +39,7 @@ struct NodeStatus {
   std::optional<LogPhase> log_phase{};
   std::optional<LogStatus> log{};  // Only for a receiver that has announced a `log_phase`.
   bool offers_tail = false;        // The sender speaks protocol 4.
+  bool offers_flush = false;       // The same for protocol 5.
   /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.
   std::optional<StatusTail> tail{};
 

@@ -51,6 +51,8 @@ enum class Safeguard : std::uint8_t {
   AnswerAfterSync,
   CommitAfterSync,
   UnsyncedNeedsProtocol,
+  FlushAtSeenPosition,
+  FlushAfterCommit,
   // Of its surroundings.
   SkipContained,
   FetchOnMismatch,
@@ -60,6 +62,7 @@ enum class Safeguard : std::uint8_t {
   Promise,
   FoundingWitnesses,
   FoundFromBest,
+  InheritFlush,
   UnorderedBarrier,
   PiecesOfOneVersion,
   // Of the members.
@@ -119,6 +122,9 @@ inline constexpr std::uint32_t kLogProtocol = 2;
 inline constexpr std::uint32_t kListProtocol = 3;
 /// Protocol 4 adds what a majority needs to judge one member: the StatusTail of messages.h.
 inline constexpr std::uint32_t kTailProtocol = 4;
+/// Protocol 5 lets a log decide a flush, and a ring of caches start cold.
+inline constexpr std::uint32_t kFlushProtocol = 5;
+inline constexpr std::uint32_t kLatestProtocol = kFlushProtocol;
 
 struct Settings {
   ring::ConvergenceOptions options{};
@@ -142,8 +148,8 @@ struct Settings {
   base::Millis urgent_horizon_lag{1'000};  // While tombstones are about to fill a store.
   /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
-  unsigned segment_bits = kSegmentBits;    // A multiple of 4.
-  std::uint32_t protocol = kTailProtocol;  // The highest that the node offers.
+  unsigned segment_bits = kSegmentBits;      // A multiple of 4.
+  std::uint32_t protocol = kLatestProtocol;  // The highest that the node offers.
   LogTuning log{};
   Safeguard removed_for_test = Safeguard::None;
 

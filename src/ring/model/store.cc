@@ -59,6 +59,11 @@ class SteppedLoad : public std::enable_shared_from_this<SteppedLoad> {
 
 }  // namespace
 
+Removal Store::removal_of(std::string_view key) const {
+  return {.command = "*2\r\n$6\r\nUNLINK\r\n$" + std::to_string(key.size()) + "\r\n" +
+                     std::string(key) + "\r\n"};
+}
+
 void Store::load_wave(std::vector<std::string> keys, const LoadTerms& terms,
                       WaveDone<Loaded> done) {
   std::make_shared<SteppedLoad>(*this, std::move(keys), terms, std::move(done))

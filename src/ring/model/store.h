@@ -34,6 +34,7 @@
 
 #include "core/base/callback.h"
 #include "core/base/clock.h"
+#include "ring/model/batch.h"
 #include "ring/model/codec.h"
 #include "ring/model/key_query.h"
 #include "ring/model/store_figures.h"
@@ -190,11 +191,19 @@ struct Browsed {
   KeyPage page{};
 };
 
+/// A request that deletes one key.
+struct Removal {
+  LogRequest::Kind kind = LogRequest::Kind::Overwrite;
+  std::string command{};
+};
+
 /// The error replies with which a store would refuse a client's flush; empty where it allows one.
 struct FlushRefusals {
   StoreOutcome outcome = StoreOutcome::Failed;
   std::string any{};       // The store cannot wipe().
   std::string flushall{};  // It forbids Redis's FLUSHALL, which wipe() itself does not need.
+  /// The databases that wipe() would empty besides 0. They are not encoded.
+  std::vector<std::uint32_t> databases{};
 
   static auto fields(auto& self) { return std::tie(self.any, self.flushall); }
 };
@@ -341,6 +350,9 @@ class Store {
   virtual std::optional<std::string> replay_form(std::string_view command,
                                                  std::string_view reply) const = 0;
 
+  /// Returns the request with which a flush deletes `key`. The default is in Redis's protocol.
+  virtual Removal removal_of(std::string_view key) const;
+
   /// Whether the command of a LogRequest may write keys that the request does not name.
   virtual bool may_write_other_keys(std::string_view /*command*/) const { return true; }
   /// Whether the reply to a read may depend on anything but the keys that its LogRequest names.
@@ -392,8 +404,8 @@ class Store {
   /// Pages may repeat keys and may be empty. The engine runs one walk at a time, and may abandon
   /// it.
   virtual void scan(const std::string& cursor, Done<ScanPage> done) = 0;
-  /// Answers a Redis client's query. A cursor is valid while the store is intact, and normally has
-  /// at most 32 bits. Random may find no key although there are some.
+  /// Answers a Redis client's query, or lists keys for a flush. A cursor is valid while the store
+  /// is intact, and normally has at most 32 bits. Random may find no key although there are some.
   virtual void browse(const KeyQuery& query, Done<Browsed> done) = 0;
 
   /// Stores the node's state together with the store's present identity. It works in a full store.

@@ -7,6 +7,7 @@
 #include "core/base/check.h"
 #include "core/call/tracer.h"
 #include "ring/service/engine_runner.h"
+#include "ring/service/hang_up.h"
 #include "ring/service/hello.h"
 
 namespace kvferry::convergence {
@@ -122,6 +123,9 @@ std::uint32_t EnginePort::admit(call::Call& call, std::optional<Operation::Kind>
 void EnginePort::run_keyless(call::Call& call, Operation operation) {
   if (call.origin.trace != 0) [[unlikely]] {
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
+  }
+  if (operation.kind == Operation::Kind::Flush && call.quiet == call::Quiet::No) {
+    operation.has_left = watch_for_hang_up(call.origin.client_fd);
   }
   const std::uint32_t slot = admit(call, operation.kind, operation.command.size());
   if (runner_ == nullptr) {

@@ -11,13 +11,6 @@
 namespace kvferry::convergence {
 namespace {
 
-KeyQuery whole_walk(KeyQuery::Kind kind, std::uint32_t database, std::string_view pattern = "*") {
-  return {
-      .kind = kind,
-      .database = database,
-      .words = {"SCAN", "MATCH", std::string(pattern), "COUNT", std::to_string(kBatchRequestsMax)}};
-}
-
 std::optional<KeyQuery> one_page(KeyQuery::Kind kind, const redis::Request& request) {
   KeyQuery query{.kind = kind, .database = request.database};
   const std::size_t at = query.cursor_at();

@@ -19,6 +19,7 @@
 #include "core/base/check.h"
 #include "ring/stores/clock_shift.h"
 #include "ring/stores/command_reach.h"
+#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
@@ -192,8 +193,15 @@ class PoolStore final : public NodeStore {
       group_->scan(cursor, std::move(done));
     }
   }
+  Removal removal_of(std::string_view key) const override {
+    if (context_.options.is_redis) {
+      return Store::removal_of(key);
+    }
+    return needs_base64(key) ? Removal{LogRequest::Kind::Update, "md " + base64_of(key) + " b\r\n"}
+                             : Removal{.command = "delete " + std::string(key) + "\r\n"};
+  }
   void browse(const KeyQuery& query, Done<Browsed> done) override {
-    if (!is_open() || !context_.options.is_redis) {
+    if (!is_open() || (!context_.options.is_redis && place_.durable == nullptr)) {
       answer_later(Browsed{is_open() ? StoreOutcome::Rejected : StoreOutcome::Failed},
                    std::move(done));
     } else {

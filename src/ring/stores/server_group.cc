@@ -184,6 +184,7 @@ void ServerGroup::check_wipe(Done<FlushRefusals> done) {
       all.outcome = std::max(all.outcome, part.outcome);
       all.any = all.any.empty() ? part.any : all.any;
       all.flushall = all.flushall.empty() ? part.flushall : all.flushall;
+      all.databases.insert(all.databases.end(), part.databases.begin(), part.databases.end());
       order_.on_arrival(index, whole.operation);
     });
   }

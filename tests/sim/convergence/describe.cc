@@ -60,6 +60,11 @@ class Printer {
   void put(const FlagPair<Bool>& flags) {
     put(int{flags.low} + 2 * int{flags.high});
   }
+  template <typename Number, typename Extra>
+  void put(const WithExtra<Number, Extra>& pair) {
+    put(pair.number);
+    put(pair.extra);
+  }
   template <Composite T>
   void put(const T& value) {
     text_ += '(';

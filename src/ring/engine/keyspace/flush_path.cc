@@ -6,78 +6,147 @@
 #include <utility>
 #include <vector>
 
+#include "ring/engine/keyspace/flush_plan.h"
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/ranges/coordinator/dispatcher.h"
 #include "ring/engine/ranges/coordinator/routes.h"
 #include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
 namespace {
 
+/// The second submission of a flush finds the leader waiting for it, unless the leader has changed.
+constexpr unsigned kFlushSubmissionsMax = 8;
+
 class RingFlush final : public ClientRequest {
  public:
-  RingFlush(NodeContext& node, const LogDirectory& directory, const ProtocolSwitch& protocol,
-            Dispatcher& dispatcher, Operation operation, OperationHandler done)
+  RingFlush(NodeContext& node, const FlushCollaborators& collaborators, Operation operation,
+            OperationHandler done)
       : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
-        directory_(directory),
-        protocol_(protocol),
-        dispatcher_(dispatcher),
+        parts_(collaborators),
         operation_(std::move(operation)) {}
 
  private:
+  using Outcome = OperationResult::Outcome;
+
   void attempt() override {
     members_.assign(node_.roster.others().begin(), node_.roster.others().end());
     members_.push_back(node_.self());
     const auto is_away = [this](NodeId id) { return !node_.peers.is_responsive(id); };
-    is_selective_ = !may_have_run_ && must_spare_databases();
-    if (std::erase_if(members_, is_away) != 0 && !is_selective_) {
-      give_up();
-    } else if (may_have_run_) {
-      flush();
+    const bool has_all = std::erase_if(members_, is_away) == 0;
+    if (may_have_run_) {
+      has_all ? start_epoch() : give_up();
+    } else if (has_all || choose_way() == FlushWay::Walk) {
+      check_flush(node_, members_, operation_.is_flushall,
+                  [this, self = shared_from_this(), has_all](FlushCheck check) {
+                    databases_ = std::move(check.databases);
+                    on_checked(std::move(check.refusal), has_all && check.have_all_answered);
+                  });
     } else {
-      check();
+      give_up();
     }
   }
 
-  bool must_spare_databases() const {
+  FlushWay choose_way() const {
     KeyQuery query;
-    return decode(operation_.command, query) &&
-           (query.database != 0 || protocol_.common_databases().count > 1);
+    const auto is_of_caches = [this](const Range& range) { return node_.peers.are_caches(range); };
+    const bool gets_answers = parts_.transport.is_reachable() || node_.roster.others().empty();
+    return choose_flush_way(
+        {.spares_databases = decode(operation_.command, query) &&
+                             (query.database != 0 || parts_.protocol.common_databases().count > 1),
+         .has_range_of_caches = std::ranges::any_of(node_.layout().ranges(), is_of_caches),
+         .has_one_log = node_.layout().is_one_group() && parts_.directory.is_on() && gets_answers,
+         .has_earlier_release = node_.peers.lacks_flush_protocol()});
   }
 
-  void check() {
-    const auto join = Join::start([this, self = shared_from_this()](bool is_answered) {
-      if (!refusal_.empty()) {
-        answer(OperationResult::Outcome::Done, std::move(refusal_));
-      } else if (is_selective_ || must_spare_databases()) {
-        walk_ring(node_, directory_, dispatcher_, operation_, std::move(done_));
-      } else if (is_answered) {
-        hold_requests();
-      } else if (!retry()) {
-        give_up();
-      }
+  void on_checked(std::string refusal, bool have_all_answered) {
+    const FlushWay way = choose_way();
+    if (!refusal.empty()) {
+      answer(Outcome::Done, std::move(refusal));
+    } else if (way == FlushWay::Walk) {
+      walk();
+    } else if (!have_all_answered) {
+      retry_or_give_up();
+    } else if (way == FlushWay::Log) {
+      submit(kFlushSubmissionsMax);
+    } else {
+      hold_requests();
+    }
+  }
+
+  void walk() {
+    if (!operation_.command.empty()) {
+      walk_ring(node_, parts_.directory, parts_.dispatcher, operation_, std::move(done_));
+      return;
+    }
+    operation_.level = level_;
+    walk_databases(0);
+  }
+
+  /// Deletes the keys of the databases from `database` on.
+  void walk_databases(std::uint32_t database) {
+    operation_.command = encode(whole_walk(KeyQuery::Kind::Flush, database));
+    walk_ring(
+        node_, parts_.directory, parts_.dispatcher, operation_,
+        [this, self = shared_from_this(), database](OperationResult&& result) {
+          const auto next = databases_.upper_bound(database);
+          if (result.outcome == Outcome::Done && result.reply.empty() && next != databases_.end()) {
+            walk_databases(*next);
+          } else {
+            const bool is_partial = result.outcome == Outcome::NotExecuted && database != 0;
+            answer(is_partial ? Outcome::Unknown : result.outcome, std::move(result.reply));
+          }
+        });
+  }
+
+  void submit(unsigned submissions_left) {
+    parts_.dispatcher.submit(
+        {.updates = 1, .is_flush = true},
+        [this, self = shared_from_this(), submissions_left](const BatchResult& results) {
+          OperationResult result = std::move(unpack_results(results).front());
+          Stamp epoch;
+          if (result.outcome != Outcome::Done) {
+            answer(result.outcome, std::move(result.reply));
+          } else if (!decode(result.reply, epoch.time)) {
+            answer(Outcome::Unknown);
+          } else if (!epoch.is_zero()) {
+            spread(epoch);
+          } else if (submissions_left > 1) {
+            submit(submissions_left - 1);
+          } else {
+            answer(Outcome::NotExecuted, "the leader has changed too often; repeat the command");
+          }
+        });
+  }
+
+  /// The log has decided, so any leader would complete the flush. The client still waits for the
+  /// members, so that its reads at DC_ONE find nothing. One emptied store makes the flush last,
+  /// even if all others lose the entry.
+  void spread(const Stamp& epoch) {
+    const auto is_stored = std::make_shared<bool>(false);
+    const auto join = Join::start([this, self = shared_from_this(), is_stored, epoch](bool) {
+      answer(*is_stored || node_.state.get().epoch >= epoch ? Outcome::Done : Outcome::Unknown);
     });
     for (const NodeId member : members_) {
-      node_.messenger.call(member, Flush{}, [this, step = join->branch()](const FlushReply* reply) {
-        if (reply != nullptr && reply->refusals && refusal_.empty()) {
-          const FlushRefusals& refusals = *reply->refusals;
-          refusal_ = operation_.is_flushall && !refusals.flushall.empty() ? refusals.flushall
-                                                                          : refusals.any;
-        }
-        step(reply != nullptr);
-      });
+      node_.messenger.call(member, Flush{.epoch = epoch},
+                           [is_stored, step = join->branch()](const FlushReply* reply) {
+                             *is_stored = *is_stored || (reply != nullptr && reply->is_done);
+                             step(true);
+                           });
     }
     join->close();
   }
 
-  /// Asks all members to hold new requests back first. A flush ends the logs, which would leave the
-  /// outcome of their open requests unknown.
+  /// Asks all members to hold new requests back first. An epoch ends the logs, which would leave
+  /// the outcome of their open requests unknown.
   void hold_requests() {
-    const auto join = Join::start([this, self = shared_from_this()](bool /*is_done*/) { flush(); });
+    const auto join =
+        Join::start([this, self = shared_from_this()](bool /*is_done*/) { start_epoch(); });
     for (const NodeId member : members_) {
       if (node_.members.is_of_this_release(member)) {
         node_.messenger.call(member, Flush{.holds_requests = true},
@@ -87,15 +156,11 @@ class RingFlush final : public ClientRequest {
     join->close();
   }
 
-  void flush() {
+  void start_epoch() {
     may_have_run_ = true;
     // A member refuses an epoch below its own, which may already hold acknowledged writes.
     const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
-      if (is_done) {
-        answer(OperationResult::Outcome::Done);
-      } else if (!retry()) {
-        give_up();
-      }
+      is_done ? answer(Outcome::Done) : retry_or_give_up();
     });
     const Flush request{.epoch = node_.clock.next()};
     for (const NodeId member : members_) {
@@ -106,29 +171,49 @@ class RingFlush final : public ClientRequest {
     join->close();
   }
 
-  void give_up() {
-    answer(may_have_run_ ? OperationResult::Outcome::Unknown
-                         : OperationResult::Outcome::NotExecuted);
+  void retry_or_give_up() {
+    if (!retry()) {
+      give_up();
+    }
   }
 
-  const LogDirectory& directory_;
-  const ProtocolSwitch& protocol_;
-  Dispatcher& dispatcher_;
-  const Operation operation_;
+  void give_up() { answer(may_have_run_ ? Outcome::Unknown : Outcome::NotExecuted); }
+
+  const FlushCollaborators parts_;
+  Operation operation_;
   std::vector<NodeId> members_;
-  std::string refusal_;
-  bool is_selective_ = false;
-  bool may_have_run_ = false;
+  std::set<std::uint32_t> databases_;  // As in FlushCheck.
+  bool may_have_run_ = false;  // Some member may have entered an epoch that no log has decided.
 };
 
 }  // namespace
 
-void coordinate_flush(NodeContext& node, const LogDirectory& directory,
-                      const ProtocolSwitch& protocol, Dispatcher& dispatcher, Operation operation,
-                      OperationHandler done) {
-  std::make_shared<RingFlush>(node, directory, protocol, dispatcher, std::move(operation),
-                              std::move(done))
-      ->run();
+void check_flush(NodeContext& node, std::span<const NodeId> members, bool is_flushall,
+                 base::Callback<void(FlushCheck)> done) {
+  const auto check = std::make_shared<FlushCheck>();
+  const auto join = Join::start([check, finish = std::move(done)](bool is_answered) mutable {
+    check->have_all_answered = is_answered;
+    finish(std::move(*check));
+  });
+  for (const NodeId member : members) {
+    node.messenger.call(
+        member, Flush{}, [check, is_flushall, step = join->branch()](const FlushReply* reply) {
+          if (reply != nullptr && reply->refusals && check->refusal.empty()) {
+            const FlushRefusals& found = *reply->refusals;
+            check->refusal = is_flushall && !found.flushall.empty() ? found.flushall : found.any;
+          }
+          if (reply != nullptr && reply->databases) {
+            check->databases.insert(reply->databases->begin(), reply->databases->end());
+          }
+          step(reply != nullptr);
+        });
+  }
+  join->close();
+}
+
+void coordinate_flush(NodeContext& node, const FlushCollaborators& collaborators,
+                      Operation operation, OperationHandler done) {
+  std::make_shared<RingFlush>(node, collaborators, std::move(operation), std::move(done))->run();
 }
 
 void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
@@ -144,7 +229,12 @@ void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& 
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {
       const bool is_known = refusals.outcome == StoreOutcome::Done;
-      FlushReply reply{.refusals = std::move(refusals)};
+      const NodeStatus* const status = node.peers.status(sender);
+      FlushReply reply;
+      if (sender == node.self() || (status != nullptr && status->offers_flush)) {
+        reply.databases = std::exchange(refusals.databases, {});
+      }
+      reply.refusals = std::move(refusals);
       respond(is_known ? &reply : nullptr);
     } else if (!refusals.any.empty()) {
       respond(nullptr);  // A coordinator of an earlier release does not ask first.

@@ -1,7 +1,6 @@
 #include "ring/engine/keyspace/ring_walk.h"
 
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <string>
 #include <utility>
@@ -34,15 +33,26 @@ std::string array_reply(const std::vector<std::string>& words) {
   return reply;
 }
 
+KeyQuery query_of(const Operation& operation) {
+  KeyQuery query;
+  KVF_CHECK(decode(operation.command, query));
+  return query;
+}
+
+/// Recognizes the errors of both protocols among the replies to deletions.
+bool is_failed_removal(std::string_view reply) {
+  return reply.starts_with('-') || reply.find("ERROR") != std::string_view::npos;
+}
+
 class RingWalk final : public std::enable_shared_from_this<RingWalk> {
  public:
-  RingWalk(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher, KeyQuery query,
-           ring::Consistency level, OperationHandler done)
+  RingWalk(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher,
+           const Operation& operation, OperationHandler done)
       : node_(node),
         directory_(directory),
         dispatcher_(dispatcher),
-        query_(std::move(query)),
-        level_(level),
+        operation_(operation),
+        query_(query_of(operation)),
         done_(std::move(done)),
         layout_(node.roster.layout()),
         plan_(make_plan()) {}
@@ -89,8 +99,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
   void attempt() {
     if (layout_->hash() != node_.layout().hash()) {
-      const auto anew = std::make_shared<RingWalk>(node_, directory_, dispatcher_, query_, level_,
-                                                   std::move(done_));
+      const auto anew =
+          std::make_shared<RingWalk>(node_, directory_, dispatcher_, operation_, std::move(done_));
       anew->has_deleted_ = has_deleted_;
       anew->run();
       return;
@@ -115,13 +125,13 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   /// Whether a replica must catch up with the range's log before it reads a page. A scan does
   /// without the log whenever other requests of its level would.
   bool awaits_logs(const Range& range) const {
-    const bool is_dc_one = level_ == ring::Consistency::DcOne;
+    const bool is_dc_one = operation_.level == ring::Consistency::DcOne;
     if (!directory_.is_on()) {
       return true;
     }
     const LogLayout& logs = *directory_.layout();
     if (query_.kind == Kind::Elements) {
-      return needs_log(Operation::Kind::Read, level_, logs.is_local);
+      return needs_log(Operation::Kind::Read, operation_.level, logs.is_local);
     }
     return !is_dc_one || directory_.has_majority(logs.ranges[range.index].voters) ||
            node_.peers.is_settling();
@@ -203,15 +213,15 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   }
 
   void remove(const std::vector<std::string>& keys) {
-    if (keys.empty()) {
-      go_on();
+    // A client that has given up may be writing again, and the walk would delete those keys.
+    if (operation_.has_left && operation_.has_left()) {
+      fail(Outcome::NotExecuted, "the client has disconnected");
       return;
     }
-    RequestBatch batch{.level = level_};
+    RequestBatch batch{.level = operation_.level};
     for (const std::string& key : keys) {
-      std::string command;
-      resp::append_request(std::array<std::string_view, 2>{"UNLINK", key}, command);
-      add_request(batch, {LogRequest::Kind::Overwrite, {key_name(query_.database, key)}, command});
+      const Removal removal = node_.store.removal_of(key);
+      add_request(batch, {removal.kind, {key_name(query_.database, key)}, removal.command});
     }
     dispatcher_.submit(std::move(batch),
                        [this, self = shared_from_this()](const BatchResult& result) {
@@ -227,7 +237,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     bool are_all = true;
     for (const OperationResult& result : results) {
       has_deleted_ = has_deleted_ || result.outcome != Outcome::NotExecuted;
-      if (result.outcome != Outcome::Done || result.reply.starts_with('-')) {
+      if (result.outcome != Outcome::Done || is_failed_removal(result.reply)) {
         failure_ = result;
         are_all = false;
       }
@@ -266,8 +276,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
   NodeContext& node_;
   const LogDirectory& directory_;
   Dispatcher& dispatcher_;
+  const Operation operation_;
   const KeyQuery query_;
-  const ring::Consistency level_;
   OperationHandler done_;
   const std::shared_ptr<const Layout> layout_;
   WalkPlan plan_;
@@ -289,11 +299,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
 void walk_ring(NodeContext& node, const LogDirectory& directory, Dispatcher& dispatcher,
                const Operation& operation, OperationHandler done) {
-  KeyQuery query;
-  KVF_CHECK(decode(operation.command, query));
-  std::make_shared<RingWalk>(node, directory, dispatcher, std::move(query), operation.level,
-                             std::move(done))
-      ->run();
+  std::make_shared<RingWalk>(node, directory, dispatcher, operation, std::move(done))->run();
 }
 
 }  // namespace kvferry::convergence

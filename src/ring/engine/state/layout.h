@@ -75,6 +75,8 @@ class Layout {
   }
   /// Returns null unless there are keys and all of them are in one range.
   const Range* common_range(std::span<const std::string> keys) const;
+  /// Whether the ring has one range in one datacenter, so that each member has every key.
+  bool is_one_group() const { return ranges().size() == 1 && datacenters().size() == 1; }
   std::span<const Range> ranges() const noexcept { return ranges_; }
 
   const ring::Ring& ring() const noexcept { return *ring_; }

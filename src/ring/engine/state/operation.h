@@ -33,6 +33,8 @@ struct Operation {
   std::string command{};     // The whole request, in the store's protocol.
   bool runs_alone = false;   // The update must not share a Paxos round, like memcached's `cas`.
   bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
+  /// If it is set, it returns whether the client of a flush has disconnected.
+  std::function<bool()> has_left{};
 };
 
 struct OperationResult {
@@ -83,6 +85,7 @@ struct RequestBatch {
   /// One for each request, or none. Without them, each request runs alone at the batch's level.
   std::vector<Unordered> unordered{};
   std::shared_ptr<Waiter> waiter{};  // Only an Attempt may have one.
+  bool is_flush = false;  // As in log::Submission. It has no requests, and counts as one update.
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

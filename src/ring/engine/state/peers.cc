@@ -158,6 +158,20 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
   });
 }
 
+bool Peers::lacks_flush_protocol() const {
+  return node_.settings.protocol < kFlushProtocol ||
+         std::ranges::any_of(
+             node_.roster.others(),
+             [this](NodeId id) { return status(id) != nullptr && !status(id)->offers_flush; });
+}
+
+bool Peers::are_caches(const Range& range) const {
+  return std::ranges::all_of(range.owners, [this](const Owner& owner) {
+    const auto known = incarnations_.find(owner.id);
+    return known != incarnations_.end() && known->second.is_volatile;
+  });
+}
+
 bool Peers::learn(const Incarnation& incarnation) {
   const Stamp known = this->incarnation(incarnation.node);
   if (incarnation.stamp <= known || node_.roster.find(incarnation.node) == nullptr) {

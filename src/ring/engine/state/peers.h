@@ -96,6 +96,11 @@ class Peers {
   /// Whether some peer last reported that it votes for some keys in `epoch`, the stamp of a flush.
   bool has_voter_in(const Stamp& epoch) const;
 
+  /// Whether this node, or a peer that is up, lacks protocol 5.
+  bool lacks_flush_protocol() const;
+  /// Whether all owners of the range are known to have the `memory` store or memcached.
+  bool are_caches(const Range& range) const;
+
   /// Returns whether the incarnation is news.
   bool learn(const Incarnation& incarnation);
   Stamp incarnation(NodeId id) const;

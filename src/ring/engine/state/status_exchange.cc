@@ -312,6 +312,7 @@ Status StatusExchange::compose(NodeId receiver) {
     status.state.roster = node_.roster.entries();
   }
   status.offers_tail = node_.settings.protocol >= kTailProtocol;
+  status.offers_flush = node_.settings.protocol >= kFlushProtocol;
   if (status.offers_tail && peer != nullptr && peer->offers_tail) {
     status.tail.emplace().doubt = local.doubt();
   }

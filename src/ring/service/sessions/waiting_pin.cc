@@ -1,7 +1,6 @@
 #include "ring/service/sessions/waiting_pin.h"
 
 #include <memory>
-#include <poll.h>
 #include <utility>
 
 #include "core/protocol/redis_commands/reply_lifter.h"
@@ -10,6 +9,7 @@
 #include "ring/engine/state/operation.h"
 #include "ring/model/compound.h"
 #include "ring/model/key_name.h"
+#include "ring/service/hang_up.h"
 #include "ring/service/sessions/blocking_form.h"
 #include "ring/stores/resp_text.h"
 
@@ -18,13 +18,6 @@ namespace {
 
 /// A longer timeout would not fit into the clock.
 constexpr std::chrono::years kBlockingTimeMax{100};
-
-/// Whether the client has closed its connection. Any thread may call this. If the descriptor has
-/// been closed or reused, the command has ended anyway.
-bool is_hung_up(int fd) {
-  pollfd socket{.fd = fd, .events = POLLRDHUP, .revents = 0};
-  return fd > 0 && ::poll(&socket, 1, 0) > 0;
-}
 
 /// Returns the id of the first entry in a reply to XREVRANGE, or the lowest id.
 std::string_view first_stream_id(std::string_view reply) {

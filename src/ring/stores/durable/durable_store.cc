@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/number_text.h"
 #include "core/base/printable.h"
 #include "ring/stores/durable/disk_log.h"
 #include "ring/stores/durable/disk_state.h"
@@ -156,6 +157,16 @@ class DurableStore final : public ServerStore {
            [from = cursor](DiskReplica& disk) { return disk.scan(from); });
   }
   void browse(const KeyQuery& query, Done<Browsed> done) override {
+    if (!context_.options.is_redis) {
+      // Only a flush asks, and memcached's protocol has no command that lists keys.
+      scan(std::to_string(query.cursor * durable::kCursorStep),
+           [finish = std::move(done)](ScanPage&& page) mutable {
+             finish({.outcome = page.outcome,
+                     .page = {.cursor = base::leading_number(page.cursor) / durable::kCursorStep,
+                              .words = std::move(page.keys)}});
+           });
+      return;
+    }
     KeyQuery widened = query;
     widened.cursor *= durable::kCursorStep;
     ServerStore::browse(widened, [finish = std::move(done)](Browsed&& browsed) mutable {

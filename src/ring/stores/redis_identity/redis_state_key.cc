@@ -55,7 +55,8 @@ void RedisStateKey::check_wipe(Store::Done<FlushRefusals> done) {
     const std::string_view probe = replies.next();
     FlushRefusals refusals{
         .outcome = StoreOutcome::Done,
-        .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban))};
+        .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban)),
+        .databases = {link_.databases.upper_bound(0), link_.databases.end()}};
     if (denied.starts_with("FLUSHDB")) {
       refusals.any = forbidden_flush_error("FLUSHDB");
     }

@@ -26,7 +26,7 @@ TEST(HardState, ReadsAndWritesTheFixtureOfFormatTwo) {
   EXPECT_EQ(encode(expected), bytes.str());
   HardState read;
   ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
-  EXPECT_TRUE(HardState::fields(read) == HardState::fields(expected));
+  EXPECT_EQ(encode(read), bytes.str());
 }
 
 TEST(HardState, ReadsAndWritesTheFixtureOfFormatFour) {
@@ -41,7 +41,21 @@ TEST(HardState, ReadsAndWritesTheFixtureOfFormatFour) {
   EXPECT_EQ(encode(expected), bytes.str());
   HardState read;
   ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
-  EXPECT_TRUE(HardState::fields(read) == HardState::fields(expected));
+  EXPECT_EQ(encode(read), bytes.str());
+}
+
+TEST(HardState, ReadsAndWritesTheFixtureWithAFlush) {
+  const std::ifstream file(test::tests_folder() + "/data/convergence/log_marks_with_flush.bin",
+                           std::ios::binary);
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+  EXPECT_EQ(
+      encode(HardState{.standing = Standing::Current, .term = 7, .time = 99, .flush_time = 99}),
+      bytes.str());
+  HardState read;
+  ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
+  EXPECT_EQ(read.term, 7U);
+  EXPECT_EQ(read.flush_time, 99U);
 }
 
 }  // namespace

@@ -22,6 +22,9 @@ inline constexpr NodeId kCoordinator = 9;
 /// The value of Submission::datacenters that names the datacenter of the remote members.
 inline constexpr Datacenters kRemoteDatacenter = 2;
 
+/// The time that a store gives a flush entry.
+inline constexpr std::uint64_t kFlushTime = 77;
+
 struct Options {
   std::size_t remote_members = 0;  // The last replicas are in another datacenter, and do not vote.
   Tuning tuning{};
@@ -113,6 +116,7 @@ class FakeNode final : private Outbox, private Storage {
     }
     for (auto& [submission, entry] : work.jobs) {
       entry.replies = submission.requests;
+      entry.time = entry.is_flush ? kFlushTime : 0;
       if (submission.is_read && read_sees) {
         entry.position.sequence = *read_sees;
       }

@@ -24,7 +24,7 @@ struct BatchFacts {
   /// Update if the batch has an update, Overwrite if it has another write, and otherwise Read.
   Operation::Kind kind = Operation::Kind::Read;
   ring::Consistency level = ring::Consistency::DcQuorum;
-  bool is_compound = false;   // It has a transaction, a WATCH or a blocking command.
+  bool is_compound = false;   // It has a transaction, a WATCH, a blocking command or a flush.
   bool is_abandoned = false;  // The client of its blocking command has disconnected.
   /// The time without progress. An owner of the range that is busy counts as progress.
   base::SteadyTime::duration age{};

@@ -35,6 +35,10 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   void run() {
     range_ = nullptr;
     layout_ = runner_.directory_.layout();
+    if (batch_.is_flush && !layout_->layout->is_one_group()) {
+      fail(Outcome::NotExecuted, "the ring's members have changed; repeat the command");
+      return;
+    }
     BatchFacts batch = describe_batch();
     // Only a log recognizes a retry, so a batch that may have run never starts anew, unless that is
     // harmless.
@@ -94,7 +98,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
 
   BatchFacts describe_batch() const {
     BatchFacts facts{.level = batch_.level,
-                     .is_compound = batch_.is_compound,
+                     .is_compound = batch_.is_compound || batch_.is_flush,
                      .is_abandoned = is_abandoned(),
                      .age = age(),
                      .is_excluded = node_.members.is_excluded(),
@@ -129,9 +133,9 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
                    .datacenters};
     RangeFacts facts = describe_range(runner_.routes_.route_of(*range_));
     facts.is_held = runner_.routes_.is_holding();
-    facts.needs_proxy = find_proxy() != 0;
-    facts.needs_barrier =
-        barrier_datacenters() != 0 && node_.settings.has(Safeguard::UnorderedBarrier);
+    facts.needs_proxy = !batch_.is_flush && find_proxy() != 0;
+    facts.needs_barrier = !batch_.is_flush && barrier_datacenters() != 0 &&
+                          node_.settings.has(Safeguard::UnorderedBarrier);
     return facts;
   }
 
@@ -287,7 +291,8 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
                                .home = range_->range->owners.front().id,
                                .needs = std::move(needs),
                                .requests = std::move(batch_.requests),
-                               .is_compound = batch_.is_compound};
+                               .is_compound = batch_.is_compound,
+                               .is_flush = batch_.is_flush};
     submission.has_watched_keys =
         batch_.is_compound &&
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;

@@ -42,8 +42,10 @@ class Founder : public std::enable_shared_from_this<Founder> {
     const ProtocolSwitch& protocol;
   };
 
-  /// Receives the configuration and the history of the new log, which this node must then join.
-  using OnFounded = std::function<void(const LogRange&, const LogConfig&, const log::History&)>;
+  /// Receives the configuration, the history and any pending flush of the new log, which this node
+  /// must then join.
+  using OnFounded = std::function<void(const LogRange&, const LogConfig&, const log::History&,
+                                       std::uint64_t flush_time)>;
 
   /// `range` is part of `layout`.
   Founder(NodeContext& node, const Collaborators& collaborators,

@@ -51,7 +51,8 @@ class PiecePlanner {
           const log::HardState hard_state = parse_hard_state(stored.hard_state);
           claims_[node] = {{stored.config.ballot, hard_state.position},
                            hard_state.standing,
-                           hard_state.provenance.value_or(log::Provenance()).history};
+                           hard_state.provenance.value_or(log::Provenance()).history,
+                           hard_state.flush_time};
           configs_[stored.config.ballot] = &stored.config;
         }
       }
@@ -81,6 +82,7 @@ class PiecePlanner {
     if (!is_exact(result_.founder) && settings_.has(Safeguard::FoundFromBest)) {
       plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
     }
+    plan.flush_time = std::max(plan.flush_time, source->second.flush_time);
     log::History history = source->second.history;
     history.cut(source->second.rank.first, source->second.rank.second);
     return history;
@@ -93,6 +95,7 @@ class PiecePlanner {
     Rank rank{};
     log::Standing standing = log::Standing::Lost;
     log::History history{};
+    std::uint64_t flush_time = 0;
   };
 
   bool is_witness(NodeId node) const {

@@ -56,6 +56,9 @@ struct FoundingPlan {
   /// That of the data. It is unknown if the log may go without committed entries by design, so that
   /// no replica refuses it.
   log::History history{};
+  /// That of the data, as in log::HardState. A merge drops it, because a merge waits for every
+  /// voter, so none has entered the flush's epoch.
+  std::uint64_t flush_time = 0;
 };
 
 FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings);

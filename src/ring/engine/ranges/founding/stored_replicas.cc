@@ -156,7 +156,7 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 /// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one. Nor
 /// can a newcomer whose store has lost nothing since it was added.
 void join_log(LogState& state, NodeId self, StoredReplica stored,
-              std::optional<log::History> history, bool is_newcomer) {
+              std::optional<log::History> history, bool is_newcomer, std::uint64_t flush_time) {
   const LogConfig& config = stored.config;
   // The node has promised to take no part in a log with a lower ballot.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
@@ -168,6 +168,8 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   log::HardState hard_state{.time = config.ballot.time};
   if (has_promised && std::ranges::count(config.heirs, self) != 0) {
     hard_state.standing = log::Standing::Current;
+    // The earlier log may have committed its flush entry, so the new one must serve nothing either.
+    hard_state.flush_time = flush_time;
   } else if (has_promised || is_intact || is_newcomer) {
     hard_state.standing = log::Standing::Copying;
   } else if (std::ranges::count(config.voters, self) == 0) {
@@ -180,6 +182,16 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   raise_promise(state, stored.places, config.ballot);
   take_places(state.replicas, stored.places);
   state.replicas.push_back(std::move(stored));
+}
+
+std::uint64_t flush_time_at(const LogState& state, const PlaceSet& places) {
+  std::uint64_t time = 0;
+  for (const StoredReplica& stored : state.replicas) {
+    if (stored.places.overlaps(places)) {
+      time = std::max(time, parse_hard_state(stored.hard_state).flush_time);
+    }
+  }
+  return time;
 }
 
 void mark_inexact(LogState& state, const PlaceSet& places, bool is_exact_copy) {

@@ -270,7 +270,8 @@ void RangeLogs::resume_replicas() {
   }
 }
 
-void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::History& history) {
+void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::History& history,
+                     std::uint64_t flush_time) {
   const PlaceSet& places = range.range->places;
   if (may_join(state(), config, places) && end_replicas(places, config.ballot)) {
     node_.clock.observe(config.ballot);
@@ -278,16 +279,16 @@ void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::
     join_log(edit(), node_.self(),
              {.config = config, .places = places, .slot = node_.environment.random() | 1U},
              directory_.guards_commits(config) ? std::optional(history) : std::nullopt,
-             is_newcomer(node_));
+             is_newcomer(node_), node_.settings.has(Safeguard::InheritFlush) ? flush_time : 0);
   }
 }
 
 void RangeLogs::join_founded(const LogRange& range, const LogConfig& config,
-                             const log::History& history) {
+                             const log::History& history, std::uint64_t flush_time) {
   if (may_join(state(), config, range.range->places)) {
     ++node_.counters.logs_founded;
     founded_.insert(config.ballot);
-    join(range, config, history);
+    join(range, config, history, flush_time);
   }
 }
 

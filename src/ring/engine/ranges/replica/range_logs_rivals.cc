@@ -63,7 +63,8 @@ NodeId RangeLogs::join_announced(const LogRange& range) {
   if (would_discard_commit(range, *latest, history)) {
     return announcer;
   }
-  join(range, *latest, history);
+  // An heir has exactly the data with which the log begins, so its own replicas show any flush.
+  join(range, *latest, history, flush_time_at(state(), range.range->places));
   return 0;
 }
 

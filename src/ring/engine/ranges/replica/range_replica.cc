@@ -187,6 +187,11 @@ void RangeReplica::step() {
   }
   waitlist_.step(node_.environment.now());
   log_.step(node_.environment.now());
+  if (log_.has_decided_flush()) [[unlikely]] {
+    log_.drop_roles();  // It refuses the waiting requests, so that they can go to the next log.
+    node_.state.flush({.time = log_.hard_state().flush_time}, node_.self(), [](bool) {});
+    return;
+  }
   if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
     node_.environment.after(node_.settings.log.spare_interval, [self = shared_from_this()] {
       self->has_timer_ = false;
