@@ -310,7 +310,7 @@ struct StoreOpening {
   std::vector<StoredHardState> hard_states{};
   DatabaseLimits databases{};
   bool syncs_writes = false;  // It is a server that confirms a write only after an fsync.
-  /// The store would be intact, except that a server has restarted with its files.
+  /// The store would be intact, except that it has loaded files that may lack its last writes.
   bool has_reloaded = false;
   bool takes_pieces = false;  // Otherwise it rejects stage().
   bool was_bypassed = false;  // It is not intact because a write has not passed through the ring.

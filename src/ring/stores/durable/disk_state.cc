@@ -15,22 +15,29 @@ constexpr std::size_t kBootIdBytesMax = 64;
 /// STATX_MNT_ID_UNIQUE. Kernels before 6.8 ignore it, and report an id that they may reuse.
 constexpr unsigned kStatxUniqueMountId = 0x4000;
 
-/// Returns an id that changes when the database may have lost writes. RocksDB never writes to its
-/// lock file and leaves it out of backups, so only a copy or a restore changes that file. An
-/// operator deletes LAST_COMMIT to open a database that has lost writes.
-std::uint64_t directory_id_of(const std::string& path) {
+/// Which time of the lock file is part of a directory's id.
+enum class LockTime : std::uint8_t {
+  Birth,   // A file system without birth times falls back on the next one.
+  Change,  // Release 0.4.0 and earlier ones have stored this, which chmod and chown alter.
+};
+
+/// Returns an id that changes when the database may have lost writes. RocksDB never replaces its
+/// lock file and leaves it out of backups, so only a copy or a restore makes a new one. An operator
+/// deletes LAST_COMMIT to open a database that has lost writes.
+std::uint64_t directory_id_of(const std::string& path, LockTime time) {
+  constexpr unsigned kWanted = STATX_INO | STATX_BTIME | STATX_CTIME;
   struct statx lock{};
   struct statx last_commit{};
-  if (::statx(AT_FDCWD, (path + "/data/LOCK").c_str(), 0, STATX_INO | STATX_CTIME, &lock) != 0 ||
-      ::statx(AT_FDCWD, (path + "/LAST_COMMIT").c_str(), 0, STATX_INO | STATX_BTIME,
-              &last_commit) != 0) {
+  if (::statx(AT_FDCWD, (path + "/data/LOCK").c_str(), 0, kWanted, &lock) != 0 ||
+      ::statx(AT_FDCWD, (path + "/LAST_COMMIT").c_str(), 0, kWanted, &last_commit) != 0) {
     return 0;
   }
+  const bool uses_birth = time == LockTime::Birth && (lock.stx_mask & STATX_BTIME) != 0;
+  const statx_timestamp made = uses_birth ? lock.stx_btime : lock.stx_ctime;
   const statx_timestamp born =
       (last_commit.stx_mask & STATX_BTIME) != 0 ? last_commit.stx_btime : statx_timestamp{};
-  return hash_bytes(encode(lock.stx_ino) + encode(lock.stx_ctime.tv_sec) +
-                    encode(lock.stx_ctime.tv_nsec) + encode(last_commit.stx_ino) +
-                    encode(born.tv_sec) + encode(born.tv_nsec));
+  return hash_bytes(encode(lock.stx_ino) + encode(made.tv_sec) + encode(made.tv_nsec) +
+                    encode(last_commit.stx_ino) + encode(born.tv_sec) + encode(born.tv_nsec));
 }
 
 /// Returns an id that changes when the machine restarts or the file system is unmounted. Writes
@@ -45,14 +52,18 @@ std::uint64_t mount_id_of(const std::string& path) {
   return hash_bytes(*boot_id, directory.stx_mnt_id);
 }
 
-DiskHeader present_surroundings(const std::string& path) {
-  return {.directory_id = directory_id_of(path), .mount_id = mount_id_of(path)};
+bool has_all_writes(const DiskHeader& saved, const std::string& path) {
+  const bool is_same_directory =
+      saved.directory_id != 0 && (saved.directory_id == directory_id_of(path, LockTime::Birth) ||
+                                  saved.directory_id == directory_id_of(path, LockTime::Change));
+  const bool is_same_mount = saved.mount_id != 0 && saved.mount_id == mount_id_of(path);
+  return saved.is_intact && is_same_directory && (!saved.skips_fsync || is_same_mount);
 }
 
-bool has_all_writes(const DiskHeader& saved, const DiskHeader& now) {
-  const bool is_same_directory = now.directory_id != 0 && now.directory_id == saved.directory_id;
-  const bool is_same_mount = now.mount_id != 0 && now.mount_id == saved.mount_id;
-  return is_same_directory && (!saved.skips_fsync || is_same_mount);
+/// Returns nothing if the header has an unknown format.
+std::optional<DiskHeader> read_disk_header(durable::Transaction& transaction) {
+  const std::optional<std::string_view> stored = transaction.find_record(kHeaderRecordKey);
+  return stored ? unwrap_state<DiskHeader>(*stored) : DiskHeader{};
 }
 
 bool has_version_records(durable::Transaction& transaction) {
@@ -80,8 +91,7 @@ std::vector<StoredHardState> read_disk_hard_states(durable::Transaction& transac
 
 std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
                                             const std::string& path) {
-  const std::optional<std::string_view> stored = transaction.find_record(kHeaderRecordKey);
-  std::optional<DiskHeader> header = stored ? unwrap_state<DiskHeader>(*stored) : DiskHeader{};
+  std::optional<DiskHeader> header = read_disk_header(transaction);
   if (!header) {
     return std::nullopt;
   }
@@ -92,24 +102,37 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
     transaction.put_record(kHeaderRecordKey, wrap_state(*header));
     transaction.put_record(kTrustRecordKey, {});
   }
-  const bool is_intact = header->is_intact && has_all_writes(*header, present_surroundings(path));
+  const bool is_intact = has_all_writes(*header, path);
   return StoreOpening{.state = std::move(header->state),
                       .is_intact = is_intact,
                       .has_records = has_version_records(transaction),
                       .has_data = transaction.item_count() != 0,
                       .format = std::string(kDurableFormat),
                       .hard_states = read_disk_hard_states(transaction),
+                      // Each commit is atomic, so even an old copy has the data of its positions.
+                      .has_reloaded = header->is_intact && !is_intact,
                       .was_bypassed = was_bypassed};
 }
 
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,
                      bool skips_fsync) {
-  DiskHeader header = present_surroundings(path);
-  header.is_intact = true;
-  header.skips_fsync = skips_fsync;
-  header.state = std::move(state);
+  const DiskHeader header{.is_intact = true,
+                          .directory_id = directory_id_of(path, LockTime::Birth),
+                          .skips_fsync = skips_fsync,
+                          .mount_id = mount_id_of(path),
+                          .state = std::move(state)};
   transaction.put_record(kHeaderRecordKey, wrap_state(header));
   transaction.put_record(kTrustRecordKey, {});
+}
+
+void sync_disk_state(durable::Transaction& transaction, const std::string& path) {
+  std::optional<DiskHeader> header = read_disk_header(transaction);
+  // A store that may have lost writes before must still show that at its next opening.
+  if (header && has_all_writes(*header, path)) {
+    header->skips_fsync = false;
+    transaction.put_record(kHeaderRecordKey, wrap_state(*header));
+    transaction.require_fsync();
+  }
 }
 
 bool is_disk_trusted(durable::Transaction& transaction) {

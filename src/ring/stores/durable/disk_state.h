@@ -27,6 +27,10 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,
                      bool skips_fsync);
 
+/// Brings all writes to the disk, so that the replica stays intact under another mount. The engine
+/// must write nothing afterwards.
+void sync_disk_state(durable::Transaction& transaction, const std::string& path);
+
 /// Returns whether only the engine has changed versioned keys since open_disk_state().
 bool is_disk_trusted(durable::Transaction& transaction);
 

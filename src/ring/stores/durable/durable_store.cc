@@ -44,6 +44,20 @@ class DurableStore final : public ServerStore {
         jobs_(context.loop, place.durable, context.options.is_redis),
         timer_(net::Timer::Callback::to<&DurableStore::on_tick>(this)) {}
 
+  /// The database runs its queued jobs before it closes.
+  ~DurableStore() override {
+    if (stage_ == Stage::Open && is_state_relaxed_) {
+      submit<StoreOutcome>(
+          OnRefusal::Reject, [](StoreOutcome /*outcome*/) {},
+          [path = database_->path()](DiskReplica& disk) {
+            sync_disk_state(disk.transaction(), path);
+            return StoreOutcome::Done;
+          });
+    }
+  }
+  DurableStore(const DurableStore&) = delete;
+  DurableStore& operator=(const DurableStore&) = delete;
+
   void open(StoreListener& listener) override {
     listener_ = &listener;
     tick_after({});

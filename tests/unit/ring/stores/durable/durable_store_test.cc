@@ -1,11 +1,13 @@
 // What a durable store adds to the contract that node_store_test.cc checks.
 #include <atomic>
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
 #include <functional>
 #include <map>
 #include <sstream>
 #include <string>
+#include <sys/stat.h>
 
 #include "ring/stores/durable/disk_replica.h"
 #include "ring/stores/durable/disk_state.h"
@@ -79,10 +81,18 @@ void restart(StoreRig& node, const std::string& directory = "data") {
   node.start();
 }
 
-void restart_machine(StoreRig& node) {
+void write_header(StoreRig& node, const DiskHeader& header) {
+  run_job(node, [&](Transaction& transaction) { transaction.put_record("S", wrap_state(header)); });
+}
+
+/// Without `is_orderly`, the store gets no last save.
+void restart_machine(StoreRig& node, bool is_orderly = false) {
+  if (is_orderly) {
+    node.store.reset();
+  }
   DiskHeader header = header_of(node);
   ++header.mount_id;
-  run_job(node, [&](Transaction& transaction) { transaction.put_record("S", wrap_state(header)); });
+  write_header(node, header);
   restart(node);
 }
 
@@ -133,12 +143,63 @@ TEST(DurableStore, ACopyIsNotIntactUntilItsNextSave) {
   for (int i = 0; i < 2; ++i) {
     restart(node, "copy");
     EXPECT_FALSE(node.opening.is_intact);
+    EXPECT_TRUE(node.opening.has_reloaded);
     EXPECT_EQ(node.opening.state, "state");
   }
   EXPECT_EQ(node.state_of("a").version, version(1));
   node.save("again");
   restart(node, "copy");
   EXPECT_TRUE(node.opening.is_intact);
+}
+
+TEST(DurableStore, StaysIntactWhenTheAttributesOfItsFilesChange) {
+  StoreRig node(rig::kDurableRedis);
+  start_filled(node);
+  struct statx lock{};
+  ASSERT_EQ(::statx(AT_FDCWD, node.folder.file("data/data/LOCK").c_str(), 0, STATX_BTIME, &lock),
+            0);
+  if ((lock.stx_mask & STATX_BTIME) == 0) {
+    GTEST_SKIP() << "the file system of the temporary folder has no birth times";
+  }
+  node.database->close();
+  for (const auto& file : std::filesystem::recursive_directory_iterator(node.folder.file("data"))) {
+    std::filesystem::permissions(file, std::filesystem::perms::group_write,
+                                 std::filesystem::perm_options::add);
+  }
+  restart(node);
+  EXPECT_TRUE(node.opening.is_intact);
+}
+
+TEST(DurableStore, AcceptsTheDirectoryIdOfRelease040) {
+  StoreRig node(rig::kDurableRedis);
+  start_filled(node);
+  const auto status_of = [&node](const std::string& name) {
+    struct statx status{};
+    ::statx(AT_FDCWD, node.folder.file(name).c_str(), 0, STATX_BASIC_STATS | STATX_BTIME, &status);
+    return status;
+  };
+  const struct statx lock = status_of("data/data/LOCK");
+  const struct statx last = status_of("data/LAST_COMMIT");
+  DiskHeader header = header_of(node);
+  header.directory_id = hash_bytes(encode(lock.stx_ino) + encode(lock.stx_ctime.tv_sec) +
+                                   encode(lock.stx_ctime.tv_nsec) + encode(last.stx_ino) +
+                                   encode(last.stx_btime.tv_sec) + encode(last.stx_btime.tv_nsec));
+  write_header(node, header);
+  restart(node);
+  EXPECT_TRUE(node.opening.is_intact);
+}
+
+TEST(DurableStore, AnOrderlyStopMakesRelaxedWritesSafeButHidesNoEarlierLoss) {
+  StoreRig node(rig::kDurableRedis);
+  node.open_database("data", Fsync::Never);
+  start_filled(node);
+  restart_machine(node, true);
+  EXPECT_TRUE(node.opening.is_intact);
+  node.save("state");
+  restart_machine(node);
+  EXPECT_FALSE(node.opening.is_intact);
+  restart(node);
+  EXPECT_FALSE(node.opening.is_intact);
 }
 
 TEST(DurableStore, IsNotIntactOnceAnOperatorHasAcceptedALoss) {
@@ -159,6 +220,7 @@ TEST(DurableStore, WithRelaxedFsyncIsIntactOnlyUntilTheMachineRestarts) {
   start_filled(node);
   restart(node);
   EXPECT_TRUE(node.opening.is_intact);
+  node.save("state");
   restart_machine(node);
   EXPECT_FALSE(node.opening.is_intact);
   EXPECT_EQ(node.opening.state, "state");
