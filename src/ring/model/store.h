@@ -314,6 +314,9 @@ struct StoreOpening {
   bool has_reloaded = false;
   bool takes_pieces = false;  // Otherwise it rejects stage().
   bool was_bypassed = false;  // It is not intact because a write has not passed through the ring.
+  /// A server has reloaded version records but no keys. A restart erases a flush from the server's
+  /// statistics, so either the clients or a flush past the ring may have removed them.
+  bool has_only_records = false;
 };
 
 class StoreListener {

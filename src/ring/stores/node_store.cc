@@ -448,6 +448,7 @@ class PoolStore final : public NodeStore {
       merged.has_data = merged.has_data || opening.has_data;
       merged.evicts = merged.evicts || opening.evicts;
       merged.was_bypassed = merged.was_bypassed || opening.was_bypassed;
+      merged.has_only_records = merged.has_only_records || opening.has_only_records;
       merged.has_flash = merged.has_flash || opening.has_flash;
       merged.databases.intersect(opening.databases);
       merged.is_volatile = opening.is_volatile;

@@ -18,7 +18,7 @@ namespace {
 constexpr std::array<std::string_view, kDoubtReasonNames.size()> kDoubtCauses = {
     "a step of its clock may have changed when its keys expire",
     "its store has come back without writes that it had confirmed",
-    "writes may have bypassed the ring, sent to its store or run without convergence: on",
+    "writes may have bypassed the ring, or its store has restarted without keys",
     "its stored data is damaged"};
 
 Notice doubt_notice(const NodeContext& node, NodeId id, DoubtReason reason,
@@ -45,6 +45,14 @@ bool has_unversioned_buckets(const NodeContext& node) {
 bool is_unusable(const NodeContext& node, const RefillPlan& plan) {
   return node.state.is_closed() && node.state.doubt().reason == DoubtReason::Damage &&
          plan.awaited != 0 && plan.has_source;
+}
+
+bool do_partners_suspect_bypass(const NodeContext& node) {
+  return std::ranges::all_of(node.layout().partners(), [&node](NodeId id) {
+    const NodeStatus* const status = node.peers.status(id);
+    return status != nullptr && status->doubt().awaits_refill() &&
+           status->doubt().reason == DoubtReason::Bypass;
+  });
 }
 
 /// Returns the time of the latest version without a log that any owner of the range has.
@@ -152,6 +160,12 @@ void Refill::step() {
     return;
   }
   const RefillPlan found = plan();
+  // If all servers have restarted without keys, the clients have removed them, as from a queue.
+  if (state.is_only_empty() && found.verdict == RefillPlan::Verdict::Ask &&
+      do_partners_suspect_bypass(node_)) {
+    state.end_doubt("no replica is known to have keys");
+    return;
+  }
   state.set_withdrawn(found.is_dispensable);
   // Damage can keep a store closed. One whose state the node has never read may be another ring's.
   const bool has_own_store =

@@ -46,9 +46,13 @@ bool review_opening(const NodeState& stored, LocalStateHost& host, members::Memb
   const bool claims_all_writes = opening.is_intact || has_kept_all_writes(stored, opening);
   // Such a store's data is that of an earlier position, as after a restart from older files.
   const bool has_lost_entries = claims_all_writes && host.has_lost_entries(opening.hard_states);
-  opening.has_reloaded = opening.has_reloaded || has_lost_entries;
+  // Only the state's tail can store the doubt that a server without keys needs.
+  const bool can_doubt = stored.tail || !opening.has_only_records;
   // Another volume may have taken the store's place while this process ran.
-  opening.is_intact = claims_all_writes && !has_lost_entries && members.traces().is_latest(stored);
+  opening.is_intact =
+      claims_all_writes && !has_lost_entries && can_doubt && members.traces().is_latest(stored);
+  // A server that may have been flushed need not have the data of its position.
+  opening.has_reloaded = (opening.has_reloaded || has_lost_entries) && !opening.has_only_records;
   return has_lost_entries;
 }
 
@@ -103,6 +107,8 @@ void LocalState::on_store_opened(StoreOpening opening) {
     node_.counters.store_resets += static_cast<std::uint64_t>(was_known);
     lose_data(cause_of_loss(was_known, doubt()));
     follow_loss(has_lost_entries);
+  } else if (opening_.has_only_records) {
+    doubt_empty_store();
   }
   state_.syncs_writes = opening_.syncs_writes;
   host_.on_store_opened(opening_.hard_states, reloaded_replicas(stored, is_own, opening_));
@@ -144,7 +150,16 @@ void LocalState::follow_loss(bool has_lost_entries) {
   ++node_.counters.refills.at(static_cast<std::size_t>(own.reason));
 }
 
+/// The versions and the position are right, so the replica can still vote and confirm. But if the
+/// store was flushed, it would serve misses as a leader or a source.
+void LocalState::doubt_empty_store() {
+  const bool has_other_reason = doubt().exists() && !is_only_empty_;
+  raise_doubt(DoubtReason::Bypass);
+  is_only_empty_ = !has_other_reason;
+}
+
 void LocalState::raise_doubt(DoubtReason reason) {
+  is_only_empty_ = false;
   Doubt& own = edit().doubts.own;
   own = {.stage = Doubt::Stage::Withdrawn,
          .reason = own.awaits_refill() ? std::max(own.reason, reason) : reason};
@@ -172,6 +187,7 @@ void LocalState::set_withdrawn(bool is_withdrawn) {
 void LocalState::end_doubt(std::string_view cause) {
   edit().doubts.own = {};
   has_failed_copy_ = false;
+  is_only_empty_ = false;
   node_.log(base::LogLevel::Notice, "the node trusts its replica again", {{"reason", cause}});
   node_.announce();
 }

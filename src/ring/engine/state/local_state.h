@@ -82,6 +82,8 @@ class LocalState final : public StoreListener {
   bool has_come_to_distrust(const Stamp& stamp) const noexcept {
     return doubt().distrusts_values() && stamp < doubt_stamp_;
   }
+  /// Whether the only reason for the doubt is that the store has restarted without keys.
+  bool is_only_empty() const noexcept { return is_only_empty_; }
   /// Withdraws the replica at once.
   void raise_doubt(DoubtReason reason);
   /// Moves between the stages Withdrawn and Needed. REQUIRES: doubt().awaits_refill().
@@ -129,6 +131,7 @@ class LocalState final : public StoreListener {
   /// Closes a store whose keys were placed with other settings, and returns whether it did.
   bool refuse_other_placement(const NodeState& stored, const StoreOpening& opening);
   void follow_loss(bool has_lost_entries);
+  void doubt_empty_store();
   void load(const NodeState& stored);
   void review_epoch(NodeId id, const NodeStatus& peer);
   void enter_epoch(const Stamp& epoch, NodeId peer);
@@ -163,7 +166,8 @@ class LocalState final : public StoreListener {
   std::vector<Done> flush_waiters_;
   bool has_loaded_ = false;
   bool has_failed_copy_ = false;  // During the present doubt.
-  bool is_borrowed_ = false;      // The store has the state of a node with another name.
+  bool is_only_empty_ = false;
+  bool is_borrowed_ = false;  // The store has the state of a node with another name.
   bool is_dirty_ = false;
   bool is_saving_ = false;
   bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.

@@ -222,17 +222,17 @@ void RedisIdentity::on_identified(Replies replies) {
     link_.slots.clear();
     pending_.clear();
   }
-  opening_ = {
-      .state = saved.state,
-      .is_intact = found.is_intact,
-      .has_records = has_records && !is_flushed,
-      .has_data = gauge_.has_keys(),
-      .format = format_in(info),
-      .hard_states = std::move(opening_.hard_states),
-      .databases = database_limits_of(link_),
-      .syncs_writes = gauge_.syncs_writes(),
-      // A restart erases a flush from the statistics, and only the missing keys show it.
-      .has_reloaded = shows_no_loss && !found.is_intact && (gauge_.has_keys() || !has_records)};
+  const bool has_reloaded = shows_no_loss && !found.is_intact;
+  opening_ = {.state = saved.state,
+              .is_intact = found.is_intact,
+              .has_records = has_records && !is_flushed,
+              .has_data = gauge_.has_keys(),
+              .format = format_in(info),
+              .hard_states = std::move(opening_.hard_states),
+              .databases = database_limits_of(link_),
+              .syncs_writes = gauge_.syncs_writes(),
+              .has_reloaded = has_reloaded,
+              .has_only_records = has_reloaded && has_records && !gauge_.has_keys()};
   note_abilities(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);
