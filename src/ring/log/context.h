@@ -48,10 +48,12 @@ struct Context {
   base::Millis silence_max(MemberIndex index) const {
     return tuning.election_timeout + outbox.grace().pause_of(group.members[index].id, now);
   }
+  base::Millis save_time() const { return outbox.grace().save_time(now); }
   /// No coordinator still waits for a submission from before this time. Time counts only while no
   /// member is busy.
   base::SteadyTime given_up_before() const {
-    const base::SteadyTime limit = now - tuning.submission_timeout;
+    const base::SteadyTime limit =
+        now - tuning.submission_timeout - (save_time() * kSavesPerLeaderChange);
     const auto is_busy = [&](const Member& one) {
       return outbox.grace().busy_until(one.id) > limit;
     };

@@ -15,7 +15,8 @@ constexpr int kElectionTimeoutsMax = 16;
 
 /// A replica that has just started lets the others campaign first. It has no tail, so under its
 /// lead every follower that lags would have to copy.
-Elector::Elector(Context& context) : context_(context), votes_(context) {
+Elector::Elector(Context& context)
+    : context_(context), votes_(context), leader_term_(context.hard_state().term) {
   const Tuning& tuning = context_.tuning;
   const auto voters = static_cast<int>(context_.group.voters());
   if (voters > 1) {
@@ -36,8 +37,15 @@ base::Millis Elector::leaders_pause() const {
                           : base::Millis(0);
 }
 
+/// Heartbeats need no disk, so slow disks delay only a campaign that would disturb an election.
+base::Millis Elector::voting_time() const {
+  const bool is_electing = context_.hard_state().term != leader_term_;
+  return is_electing ? context_.save_time() * kSavesPerElection : base::Millis(0);
+}
+
 void Elector::on_leader_heard(MemberIndex leader) {
   leader_ = leader;
+  leader_term_ = context_.hard_state().term;
   elections_ = 0;
   stage_ = Stage::Idle;
   leader_heard_at_ = context_.now;
@@ -172,8 +180,8 @@ bool Elector::step() {
   }
   // A replica that should not lead waits longer, so that it campaigns only if no other one can.
   const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
-  const bool is_due =
-      context_.now >= campaign_at_ && context_.now >= campaign_at_ + reluctance + leaders_pause();
+  const bool is_due = context_.now >= campaign_at_ &&
+                      context_.now >= campaign_at_ + reluctance + leaders_pause() + voting_time();
   if (is_due && can_lead() && context_.journal.is_saved()) {
     begin(Stage::PreVote);
   }

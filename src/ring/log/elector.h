@@ -46,6 +46,8 @@ class Elector {
   bool has_majority() const;
   /// Returns how much longer than usual the last leader may be silent.
   base::Millis leaders_pause() const;
+  /// Returns how much longer than usual the present election may take.
+  base::Millis voting_time() const;
   /// Sends `message` once the hard state is stored.
   void promise(MemberIndex to, Message message);
 
@@ -58,6 +60,7 @@ class Elector {
   Tally votes_;
   std::deque<Promise> promises_;
   MemberIndex leader_ = 0;
+  Term leader_term_;  // The last one in which a leader was heard.
   std::optional<base::SteadyTime> leader_heard_at_;
   base::SteadyTime campaign_at_;
   base::SteadyTime repeat_at_;

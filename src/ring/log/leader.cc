@@ -15,6 +15,8 @@ namespace {
 constexpr int kWorkPerPause = 4;
 /// A leader steps down if its store has not taken the first entry within this many stall timeouts.
 constexpr int kStallsBeforeFirstEntryMax = 4;
+/// A leader whose range no follower has taken steps down after this many stall timeouts.
+constexpr int kStallsMax = 8;
 /// Further retries share their works, because each work may cost an fsync.
 constexpr std::size_t kLoneRetriesMax = 32;
 
@@ -407,17 +409,24 @@ bool Leader::is_dispensable(base::Millis duration) const {
   return fit >= context_.group.majority();
 }
 
+/// A stalled leader offers the range to each follower in turn, and goes on leading meanwhile. Only
+/// a follower with a quick disk accepts, so a ring whose disks are all slow keeps its leader.
 bool Leader::yields_to_stall() {
   const Journal& journal = context_.journal;
-  if (journal.is_idle() || stall_since(journal.began_at()) < context_.tuning.stall_timeout) {
+  const Tuning& tuning = context_.tuning;
+  if (journal.is_idle() || stall_since(journal.began_at()) < tuning.stall_timeout ||
+      !is_dispensable(tuning.stall_timeout)) {
     return false;
   }
-  const std::optional<MemberIndex> successor = find_successor(true);
-  if (successor && is_dispensable(context_.tuning.stall_timeout)) {
-    context_.send_ahead(*successor, LeaderTransfer{.term = context_.hard_state().term});
-    return true;
+  const std::size_t members = context_.group.members.size();
+  for (std::size_t tried = 0; tried < members && context_.now >= next_offer_at_; ++tried) {
+    const MemberIndex index = std::exchange(next_offered_, (next_offered_ + 1) % members);
+    if (context_.group.is_voter(index) && tracker_.of(index).fit_since) {
+      next_offer_at_ = context_.now + tuning.election_timeout;
+      context_.send_ahead(index, LeaderTransfer{.term = context_.hard_state().term});
+    }
   }
-  return false;
+  return stall_since(journal.began_at()) >= tuning.stall_timeout * kStallsMax;
 }
 
 bool Leader::step() {
@@ -425,7 +434,8 @@ bool Leader::step() {
   execute_queued();
   const Sequence last = committed();
   if (!has_begun() &&
-      stall_since(elected_at_) > context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) {
+      stall_since(elected_at_) >
+          (context_.tuning.stall_timeout * kStallsBeforeFirstEntryMax) + context_.save_time()) {
     return false;
   }
   // Followers can join only with a heartbeat that names an entry of this term.

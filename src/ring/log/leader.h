@@ -120,6 +120,8 @@ class Leader {
   std::unordered_set<SubmissionId, SubmissionIdHash> open_;
   std::optional<Pause> pause_;
   base::SteadyTime next_pause_at_{};
+  base::SteadyTime next_offer_at_{};  // These two concern a stalled store.
+  MemberIndex next_offered_ = 0;
   base::SteadyTime awaits_flush_until_{};  // Other requests wait meanwhile.
 };
 

@@ -183,7 +183,9 @@ void Replica::handle(MemberIndex from, PositionRequest request) {
 }
 
 void Replica::handle(MemberIndex /*from*/, LeaderTransfer handover) {
-  if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead) {
+  // A store that is known to be too slow needs no probe, which would only delay its entries.
+  if (observe(handover.term) && follower_ && follower_->is_in_step() && context_.may_lead &&
+      context_.save_time() < context_.tuning.election_timeout) {
     context_.journal.edit();
     handover_probe_ = context_.journal.save();
     handover_end_ = context_.now + context_.tuning.election_timeout;

@@ -42,6 +42,20 @@ void Grace::on_busy(NodeId node, base::Millis pause, base::SteadyTime now) {
   notices_[node] = {.time = now, .pause = std::min(pause, kPauseMax)};
 }
 
+void Grace::note_save(base::SteadyTime began, base::SteadyTime now, bool has_ended) {
+  const base::Millis taken = std::min(std::chrono::floor<base::Millis>(now - began), kSaveTimeMax);
+  if (has_ended || taken > save_time(now)) {
+    save_time_ = taken;
+    saved_at_ = now;
+  }
+}
+
+base::Millis Grace::save_time(base::SteadyTime now) const {
+  const base::Millis age = std::chrono::floor<base::Millis>(now - saved_at_);
+  return save_time_ * (kSaveMemory - std::clamp(age, {}, kSaveMemory)).count() /
+         kSaveMemory.count();
+}
+
 Grace::Notice Grace::notice_of(NodeId node) const {
   const auto found = notices_.find(node);
   return found == notices_.end() ? Notice{} : found->second;

@@ -29,6 +29,15 @@ constexpr base::Millis transfer_time(std::size_t bytes) noexcept {
   return base::Millis(static_cast<std::int64_t>(bytes / kBytesPerMilli));
 }
 
+/// A slower save lengthens the timeouts no further.
+inline constexpr base::Millis kSaveTimeMax{2'000};
+/// The time of a save fades to nothing within this time, so that one slow save has no lasting cost.
+inline constexpr base::Millis kSaveMemory{10'000};
+/// An election takes a save on the candidate, and then one or two on a voter.
+inline constexpr int kSavesPerElection = 3;
+/// A change of leader, with a repeated election or a new log, takes at most this many saves.
+inline constexpr int kSavesPerLeaderChange = 12;
+
 class Grace {
  public:
   /// It may outlive the Grace.
@@ -47,6 +56,13 @@ class Grace {
   base::Millis pause_of(NodeId node, base::SteadyTime now) const;
   base::SteadyTime busy_until(NodeId node) const;
 
+  /// Records how long the own store has taken for a write. One that is still running can only raise
+  /// the estimate.
+  void note_save(base::SteadyTime began, base::SteadyTime now, bool has_ended);
+  /// Estimates how long the next write takes, here and on the peers, whose disks are likely to be
+  /// alike. Timeouts that cover writes are longer by a multiple of it.
+  base::Millis save_time(base::SteadyTime now) const;
+
  private:
   struct Notice {
     base::SteadyTime time = base::SteadyTime{} - std::chrono::years(1);
@@ -57,6 +73,8 @@ class Grace {
   NodeId self_;
   std::map<NodeId, Notice> notices_;  // The latest of each node.
   std::vector<Work::weak_type> works_;
+  base::Millis save_time_{};
+  base::SteadyTime saved_at_{};
 };
 
 }  // namespace kvferry::convergence

@@ -98,8 +98,8 @@ struct LogTuning {
   base::Millis handover_delay{2'000};
   /// How long a leader holds requests back for a handover, or a ring change waits for a leader.
   base::Millis pause_max{200};
-  /// A leader whose store has not answered for this long steps down, if the others can do without
-  /// it.
+  /// A leader whose store has not answered for this long offers its range to the others, if they
+  /// can do without it.
   base::Millis stall_timeout{600};
   /// A coordinator sends a submission to the same leader again after this time, which then doubles.
   base::Millis resubmit_interval{500};

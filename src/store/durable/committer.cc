@@ -11,6 +11,10 @@ namespace kvferry::durable {
 
 void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   const base::SteadyTime begin = std::chrono::steady_clock::now();
+  // Under a relaxed policy, the quick commits between two slow fsyncs must not hide them.
+  if (commit.calls_fsync) {
+    shared.disk.begin_commit(begin);
+  }
   base::Result<void> written = directory.check_present();
   // An earlier kvferry must find the new marker before it can find data that it would misread.
   if (written && commit.state.needs_layout_3() && directory.layout() != kLayoutVersion) {
@@ -22,6 +26,9 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   }
   const auto taken =
       std::chrono::duration_cast<base::Micros>(std::chrono::steady_clock::now() - begin);
+  if (commit.calls_fsync) {
+    shared.disk.end_commit(begin + taken);
+  }
   if (!written) {
     commit.error = std::move(written).error();
     return;

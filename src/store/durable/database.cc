@@ -256,6 +256,7 @@ Figures Database::figures() const {
   figures.item_bytes = counts.item_bytes;
   figures.is_writable = is_writable();
   figures.is_damaged = shared_->is_damaged;
+  figures.slow_commit_time = shared_->disk.slow_time(std::chrono::steady_clock::now());
   figures.memory_limit_bytes = shared_->options.memory_bytes;
   return figures;
 }

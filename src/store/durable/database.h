@@ -46,6 +46,7 @@ struct Figures {
   std::uint64_t disk_bytes = 0;  // The files of the directory, without its backups.
   std::uint64_t room_bytes = 0;  // By how much the files may still grow.
   std::uint64_t memory_limit_bytes = 0;
+  base::Millis slow_commit_time{};  // How long a commit takes if the disk is slow; otherwise 0.
 
   // These count from the start of the process.
   std::uint64_t stored_items = 0;

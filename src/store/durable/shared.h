@@ -19,6 +19,7 @@
 #include "core/base/result.h"
 #include "store/durable/count_board.h"
 #include "store/durable/database.h"
+#include "store/durable/disk_watch.h"
 #include "store/durable/port.h"
 #include "store/durable/reads/engine_gate.h"
 #include "store/durable/reads/read_pool.h"
@@ -49,6 +50,7 @@ struct Shared {
       set_aside_path;  // The last that this process has made. Only the executor's thread uses it.
   EngineGate gate;
   CountBoard counts;
+  DiskWatch disk;
 
   std::mutex mutex;
   std::condition_variable wakes_executor;

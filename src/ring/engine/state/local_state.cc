@@ -331,8 +331,10 @@ void LocalState::write_state() {
   const Mark mark = stored.tail ? Mark{stored.incarnation, stored.tail->trace.own.back()} : Mark();
   node_.store.save(serialize(stored),
                    [this, mark, ceiling = state_.ceiling, generation = generation_,
+                    began = node_.environment.now(),
                     waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
                      is_saving_ = false;
+                     node_.grace.note_save(began, node_.environment.now(), true);
                      const bool is_saved = outcome == StoreOutcome::Done && is_current(generation);
                      saved_ceiling_ = is_saved ? ceiling : saved_ceiling_;
                      if (is_saved) {

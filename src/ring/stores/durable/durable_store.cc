@@ -417,7 +417,8 @@ class DurableStore final : public ServerStore {
          .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal),
          .is_damaged = figures.is_damaged,
          .has_expiring_keys = has_expiring_keys_,
-         .clock_lead_ms = 0});
+         .clock_lead_ms = 0,
+         .slow_commit_ms = static_cast<std::uint64_t>(figures.slow_commit_time.count())});
   }
 
   void begin_opening() {

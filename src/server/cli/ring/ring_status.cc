@@ -236,6 +236,12 @@ std::string store_problems_text(const convergence::Report& report) {
                           base::terminal_safe(member.name));
     }
   }
+  if (report.store.slow_commit_ms != 0) {
+    text += fmt::format(
+        "warning: this node has a slow disk, on which a commit takes {} ms; check its load and its "
+        "health\n",
+        report.store.slow_commit_ms);
+  }
   if (report.store.evictions != 0 && report.store.limit_bytes != 0) {
     text += fmt::format(
         "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "

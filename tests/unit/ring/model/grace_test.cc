@@ -37,5 +37,20 @@ TEST(Grace, APeersPauseIsBoundedAndItsOwn) {
   EXPECT_EQ(grace.pause_of(3, kStart), Millis(0));
 }
 
+TEST(Grace, TheSaveTimeFollowsTheLastSaveAndIsCappedAndFades) {
+  const base::SteadyTime start{base::Seconds(100)};
+  Grace grace(1);
+  EXPECT_EQ(grace.save_time(start), base::Millis(0));
+  grace.note_save(start - base::Millis(1'200), start, true);
+  grace.note_save(start - base::Millis(5), start, false);
+  EXPECT_EQ(grace.save_time(start), base::Millis(1'200));
+  EXPECT_EQ(grace.save_time(start + (kSaveMemory / 2)), base::Millis(600));
+  EXPECT_EQ(grace.save_time(start + kSaveMemory), base::Millis(0));
+  grace.note_save(start - base::Seconds(60), start, false);
+  EXPECT_EQ(grace.save_time(start), kSaveTimeMax);
+  grace.note_save(start - base::Millis(5), start, true);
+  EXPECT_EQ(grace.save_time(start), base::Millis(5));
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::grace_test

@@ -53,7 +53,9 @@ bool is_hopeless(const BatchFacts& batch, const RangeFacts& range, bool is_sent,
   const base::Millis timeout =
       std::max(range.spans_datacenters ? settings.remote_timeout : settings.local_timeout,
                settings.retry_window);
-  if (batch.age >= timeout || range.lacks_quorum) {
+  // Slow disks make requests wait, but do not fail them.
+  const base::SteadyTime::duration age = batch.age - (batch.save_time * kSavesPerLeaderChange);
+  if (age >= timeout || range.lacks_quorum) {
     return true;
   }
   if (is_sent) {
@@ -61,7 +63,7 @@ bool is_hopeless(const BatchFacts& batch, const RangeFacts& range, bool is_sent,
   }
   // Stores that refuse writes cannot record a vote, so no election will end.
   const bool cannot_elect = range.lacks_writable_stores && batch.age > leader_change_time(settings);
-  return cannot_elect || (!range.is_failing_over && batch.age >= leaderless_time_max(settings));
+  return cannot_elect || (!range.is_failing_over && age >= leaderless_time_max(settings));
 }
 
 Step step_in_one_log(const BatchFacts& batch, const RangeFacts& range, const Settings& settings) {

@@ -28,6 +28,7 @@ struct BatchFacts {
   bool is_abandoned = false;  // The client of its blocking command has disconnected.
   /// The time without progress. An owner of the range that is busy counts as progress.
   base::SteadyTime::duration age{};
+  base::Millis save_time{};  // As in Grace.
   /// It is set once the batch has been submitted with a deadline, as may_repeat() allows.
   std::optional<bool> is_past_deadline{};
 

@@ -137,7 +137,7 @@ void Founder::step() {
     obstacle_.clear();
     rival_ = 0;
     retry_.reset();
-    has_awaited_election_ = false;
+    awaits_election_since_.reset();
     // A leader that cannot bring this replica back is about to step down, and the operator's
     // command must outlast it.
     is_forced_ = is_forced_ && is_recent && directory_.lags_behind_log(*range_.range);
@@ -272,6 +272,15 @@ void Founder::survey(const Stamp& ballot, Next next) {
   join->close();
 }
 
+/// A new log takes more saves than an election, so on slow disks it must not cut one short.
+base::Millis Founder::await_election() {
+  const base::SteadyTime now = node_.environment.now();
+  awaits_election_since_ = awaits_election_since_.value_or(now);
+  const base::Millis patience = (node_.settings.log.election_timeout * kTimeoutsPerTurn) +
+                                (node_.grace.save_time(now) * kSavesPerLeaderChange);
+  return std::chrono::floor<base::Millis>(*awaits_election_since_ + patience - now);
+}
+
 void Founder::on_trial(const SurveyResult& result) {
   const LogTuning& tuning = node_.settings.log;
   Stamp promise;
@@ -296,10 +305,12 @@ void Founder::on_trial(const SurveyResult& result) {
   } else if (plan_.awaited != 0 || (can_elect && has_leader)) {
     obstacle_ =
         plan_.awaited == 0 ? "" : "a range can get no leader without " + node_.name(plan_.awaited);
-    has_awaited_election_ = false;
+    awaits_election_since_.reset();
     retry_after(tuning.heartbeat_interval);
-  } else if (can_elect && !is_forced_ && !std::exchange(has_awaited_election_, true)) {
-    retry_after(tuning.election_timeout * kTimeoutsPerTurn);
+  } else if (const base::Millis rest =
+                 can_elect && !is_forced_ ? await_election() : base::Millis(0);
+             rest.count() > 0) {
+    retry_after(std::min(rest, tuning.election_timeout * kTimeoutsPerTurn));
   } else {
     node_.clock.observe(promise);
     stage_ = Stage::Founding;
@@ -381,7 +392,7 @@ void Founder::finish() {
   obstacle_.clear();
   rival_ = 0;
   chosen_ = 0;
-  has_awaited_election_ = false;
+  awaits_election_since_.reset();
   is_forced_ = false;
   retry_after(node_.settings.log.election_timeout);
 }

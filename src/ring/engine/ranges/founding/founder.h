@@ -80,6 +80,9 @@ class Founder : public std::enable_shared_from_this<Founder> {
   /// Adds what this node knows about the members to their replies.
   void complete(SurveyResult& result) const;
   void survey(const Stamp& ballot, Next next);
+  /// Returns how much longer the existing log gets to elect a leader. The first call starts that
+  /// time.
+  base::Millis await_election();
   void on_trial(const SurveyResult& result);
   void on_promised(const SurveyResult& result);
   void copy_from(std::size_t index);
@@ -111,7 +114,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   NodeId chosen_ = 0;  // The node whose history an operator has chosen.
   bool is_cancelled_ = false;
   bool is_forced_ = false;
-  bool has_awaited_election_ = false;
+  std::optional<base::SteadyTime> awaits_election_since_;
 };
 
 }  // namespace kvferry::convergence

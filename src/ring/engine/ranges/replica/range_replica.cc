@@ -240,6 +240,9 @@ void RangeReplica::review() {
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes());
   continue_copy();
+  if (saving_since_) {
+    node_.grace.note_save(*saving_since_, node_.environment.now(), false);
+  }
   review_stall();
   touch();
 }
@@ -290,6 +293,9 @@ void RangeReplica::begin(log::Work& work) {
   if (!work.saves_hard_state) {
     execute(work);
     return;
+  }
+  if (slow_work_ == nullptr) {
+    saving_since_ = node_.environment.now();
   }
   node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
     if (work_observer_.is_idle()) {
@@ -387,6 +393,9 @@ void RangeReplica::report_store_loss(const log::Work& work) {
 void RangeReplica::end(const log::Work& work) {
   slow_work_.reset();
   executing_since_.reset();
+  if (const std::optional<base::SteadyTime> began = std::exchange(saving_since_, {})) {
+    node_.grace.note_save(*began, node_.environment.now(), true);
+  }
   if (node_.state.is_closed()) {
     report_store_loss(work);
   }

@@ -133,6 +133,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   Grace::Work slow_work_;
   /// When the store began the present requests, unless they are known to be slow.
   std::optional<base::SteadyTime> executing_since_;
+  std::optional<base::SteadyTime> saving_since_;  // The same for any work that writes.
   std::optional<base::SteadyTime> rejected_since_;
   base::LogThrottle copy_throttle_;
 
