@@ -61,10 +61,37 @@ void ClockWatch::check() {
   if (is_step(step_ms)) [[unlikely]] {
     node_.log(base::LogLevel::Warning, "this machine's clock was stepped",
               {{"step_ms", std::to_string(step_ms)}});
-    Episode& episode = note_step();
-    ++episode.machine_steps;
-    report(episode);
+    if (!tolerate(step_ms)) {
+      Episode& episode = note_step();
+      ++episode.machine_steps;
+      report(episode);
+    }
   }
+}
+
+/// An open episode needs every step, because a second one shows that the first was not shared.
+bool ClockWatch::tolerate(std::int64_t step_ms) {
+  if (episode_ || std::abs(step_ms) > kSmallStepsMax.count() - small_steps_ms_) {
+    return false;
+  }
+  small_steps_ms_ += std::abs(step_ms);
+  baselines_.clear();
+  if (can_affect_partners()) {
+    ++small_steps_;
+    settled_at_ = node_.environment.now() + (node_.settings.status_interval * kIntervalsAfterStep);
+  }
+  node_.announce();
+  return true;
+}
+
+bool ClockWatch::has_just_stepped() const {
+  return node_.environment.now() < settled_at_;
+}
+
+/// Whether a step can make the store differ from other replicas. A sole replica has none.
+bool ClockWatch::can_affect_partners() const {
+  const bool follows_wall_clock = store_lead_ms_ || state_.figures().has_expiring_keys;
+  return follows_wall_clock && !node_.layout().partners().empty();
 }
 
 ClockWatch::Episode& ClockWatch::note_step() {
@@ -84,9 +111,7 @@ void ClockWatch::report(Episode& episode) {
   if (!state_.is_ready() || !std::exchange(episode.is_unreported, false)) {
     return;
   }
-  const bool follows_wall_clock = store_lead_ms_ || state_.figures().has_expiring_keys;
-  // A sole replica has no other one to agree with.
-  if (follows_wall_clock && !node_.layout().partners().empty()) {
+  if (can_affect_partners()) {
     state_.raise_doubt(DoubtReason::Clock);
   }
 }
@@ -148,7 +173,9 @@ void ClockWatch::check_store_clock() {
   if (lead_ms && store_lead_ms_ && is_step(*lead_ms - *store_lead_ms_)) {
     node_.log(base::LogLevel::Warning, "the store's clock was stepped against this machine's",
               {{"step_ms", std::to_string(*lead_ms - *store_lead_ms_)}});
-    note_step();
+    if (!tolerate(*lead_ms - *store_lead_ms_)) {
+      note_step();
+    }
   }
   store_lead_ms_ = lead_ms ? lead_ms : store_lead_ms_;
 }
@@ -191,8 +218,12 @@ void ClockWatch::check_lead() {
   if (is_first && is_step(growth_ms) && had_expiring_keys) {
     node_.log(base::LogLevel::Warning, "the store's clock was stepped since the node last ran",
               {{"step_ms", std::to_string(growth_ms)}});
-    note_step().may_be_harmless = false;
-  } else if (!is_known || std::abs(growth_ms) > kClockSkewMax.count() / 2) {
+    if (!tolerate(growth_ms)) {
+      note_step().may_be_harmless = false;
+      return;
+    }
+  }
+  if (!is_known || std::abs(growth_ms) > kClockSkewMax.count() / 2) {
     state_.edit().doubts.clock_lead_ms = *lead_ms;
   }
 }
@@ -261,6 +292,9 @@ void ClockWatch::follow_partners() {
 }
 
 void ClockWatch::step() {
+  if (state_.doubt().stage == Doubt::Stage::Refilling) {
+    small_steps_ms_ = 0;
+  }
   check();
   check_store_clock();
   if (!episode_ && is_out_of_range() && !node_.layout().partners().empty()) {

@@ -8,8 +8,9 @@
 // - The clock of a store on another machine moves against this machine's.
 // - After a start, the store's clock has another offset to the partners' than before.
 //
-// A step proves harmless if the store has had no expiring key, or if all partners have made it too.
-// The latter also covers a machine that was suspended, whose monotonic clock has stood still.
+// Small steps raise no doubt, because a refill costs more than keys that expire seconds early. A
+// larger step proves harmless if the store has had no expiring key, or if all partners have made it
+// too. The latter also covers a machine that was suspended, whose monotonic clock has stood still.
 //
 // Threads: one.
 // Lifetime: NodeContext owns it.
@@ -33,6 +34,9 @@ struct NodeRuntime;
 /// adapted its expiry times, and the partners have reported any step of their own.
 inline constexpr int kIntervalsAfterStep = 3;
 
+/// Steps are small while their sizes, since the node's start or last refill, sum to at most this.
+inline constexpr base::Millis kSmallStepsMax{10'000};
+
 class ClockWatch {
  public:
   ClockWatch(NodeRuntime& node, LocalState& state, const Peers& peers);
@@ -43,6 +47,10 @@ class ClockWatch {
   void step();
   /// Whether the store's clock is too far ahead for expiry times. No refill helps until it is set.
   bool is_out_of_range() const;
+  /// Counts the small steps that may have changed when the store's keys expire.
+  unsigned small_steps() const noexcept { return small_steps_; }
+  /// Whether the last of those was so recent that another replica should lead.
+  bool has_just_stepped() const;
 
  private:
   /// How far this machine's clock is normally ahead of one partner's.
@@ -64,6 +72,9 @@ class ClockWatch {
 
   std::int64_t read_base_ms() const;
   std::optional<std::int64_t> offset_to(NodeId partner) const;
+  /// Returns whether the step is small, and then counts it.
+  bool tolerate(std::int64_t step_ms);
+  bool can_affect_partners() const;
   Episode& note_step();
   void report(Episode& episode);
   bool is_shared(const Episode& episode) const;
@@ -82,6 +93,9 @@ class ClockWatch {
   std::optional<std::int64_t> store_lead_ms_;  // As in StoreFigures.
   std::map<NodeId, Baseline> baselines_;
   std::optional<Episode> episode_;
+  std::int64_t small_steps_ms_ = 0;
+  unsigned small_steps_ = 0;
+  base::SteadyTime settled_at_{};  // The node has then adapted to the last small step.
   bool has_checked_lead_ = false;
 };
 

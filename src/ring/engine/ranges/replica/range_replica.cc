@@ -137,7 +137,7 @@ bool RangeReplica::awaits_undoubted_leader() const {
 
 log::Trust RangeReplica::trust() const {
   if (!node_.state.is_unfit_source()) {
-    return log::Trust::Full;
+    return node_.clock_watch.has_just_stepped() ? log::Trust::LastResort : log::Trust::Full;
   }
   return node_.peers.defers(config_.voters, places_) ? log::Trust::None : log::Trust::LastResort;
 }
@@ -176,6 +176,18 @@ void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
       });
 }
 
+/// Ends the lead after a small step of the clock. The store may just have dropped a lock early and
+/// granted it again, so the replica also gives up the entries that it has not sent; see trust().
+void RangeReplica::follow_clock() {
+  const unsigned steps = node_.clock_watch.small_steps();
+  if (std::exchange(clock_steps_, steps) != steps && node_.clock_watch.has_just_stepped()) {
+    if (log_.is_leader() && config_.voters.size() > 1) {
+      log_.drop_roles();
+    }
+    review();
+  }
+}
+
 void RangeReplica::step() {
   if (!std::exchange(is_touched_, false) || !is_running()) {
     return;
@@ -185,6 +197,7 @@ void RangeReplica::step() {
   if (node_.state.is_withdrawn()) {
     return;
   }
+  follow_clock();
   waitlist_.step(node_.environment.now());
   log_.step(node_.environment.now());
   if (log_.has_decided_flush()) [[unlikely]] {
@@ -238,7 +251,7 @@ void RangeReplica::review() {
   log_.set_trust(trust());
   log_.set_stopping(status_exchange_.is_stopping());
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
-                    !may_miss_unordered_writes());
+                    !may_miss_unordered_writes() && !node_.clock_watch.has_just_stepped());
   continue_copy();
   if (saving_since_) {
     node_.grace.note_save(*saving_since_, node_.environment.now(), false);

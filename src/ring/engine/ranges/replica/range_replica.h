@@ -97,6 +97,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// Returns how much longer than usual the store may take for `work`.
   base::Millis extra_time_for(const log::Work& work) const;
   void review_stall();
+  void follow_clock();
   /// Tells the coordinators that the store has closed during `work`.
   void report_store_loss(const log::Work& work);
   void fetch_needs(NodeId from, log::Submission submission);
@@ -138,8 +139,9 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   base::LogThrottle copy_throttle_;
 
   std::pair<NodeId, log::Standing> announced_{};
-  NodeId rival_ = 0;         // As of the last step().
-  bool is_checked_ = false;  // The replica can become current without a further round.
+  NodeId rival_ = 0;          // As of the last step().
+  unsigned clock_steps_ = 0;  // The same.
+  bool is_checked_ = false;   // The replica can become current without a further round.
   bool is_forced_ = false;
   bool is_touched_ = false;
   bool has_timer_ = false;
