@@ -85,6 +85,7 @@ void Node::run_jobs(bool has_news) {
     transport.step();
   }
   recovery.step();
+  cold_start.step();
   pressure.step(is_full);
   anti_entropy.step();
   handover.step();

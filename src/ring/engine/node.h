@@ -12,6 +12,7 @@
 
 #include "ring/engine/backup/exports.h"
 #include "ring/engine/keyspace/browse_service.h"
+#include "ring/engine/keyspace/cold_start.h"
 #include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/paxos/proposer.h"
@@ -123,6 +124,7 @@ struct Node final : private JobRunner,
   Dispatcher dispatcher{context, directory, transport, routes, batches, waits};
 
   BrowseService browse_service{context, replica, anti_entropy, directory, logs, routes};
+  ColdStart cold_start{context, recovery, directory};
   Exports exports{context, directory, logs, browse_service};
 
  private:

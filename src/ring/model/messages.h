@@ -408,8 +408,13 @@ struct Flush {
   /// With the zero epoch and protocol 3: the flush is about to begin, so the receiver should let
   /// its open requests end, and hold new ones back.
   std::optional<bool> holds_requests{};
+  /// With protocol 5, and after `holds_requests`: a receiver that enters the epoch through this
+  /// message counts as complete, because the epoch begins without keys.
+  std::optional<bool> is_cold_start{};
 
-  static auto fields(auto& self) { return std::tie(self.epoch, self.holds_requests); }
+  static auto fields(auto& self) {
+    return std::tie(self.epoch, self.holds_requests, self.is_cold_start);
+  }
 };
 
 /// Begins a frame of the type Log, in place of the Envelope. A log::Message follows.

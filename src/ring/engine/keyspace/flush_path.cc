@@ -218,7 +218,14 @@ void coordinate_flush(NodeContext& node, const FlushCollaborators& collaborators
 
 void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
                  Respond<FlushReply> respond) {
-  if (request.holds_requests) {
+  if (request.is_cold_start.value_or(false)) {
+    // The sender has checked the stores. A further wait would let a status bring the epoch first.
+    node.state.start_cold(request.epoch, sender);
+    FlushReply reply;
+    respond(&reply);
+    return;
+  }
+  if (request.holds_requests.value_or(false)) {
     routes.hold([finish = std::move(respond)]() mutable {
       FlushReply reply;
       finish(&reply);

@@ -246,6 +246,7 @@ void LocalState::on_store_closed(std::string_view reason) {
     node_.log(base::LogLevel::Warning, "the node cannot use its store", {{"error", reason}});
   }
   closed_reason_ = reason;
+  cold_epoch_ = {};
   if (std::exchange(stage_, Stage::Closed) != Stage::Closed) {
     ++generation_;
     node_.announce();
@@ -461,6 +462,15 @@ void LocalState::flush(const Stamp& epoch, NodeId coordinator, Done done) {
   }
 }
 
+/// A node that is in the epoch already may have confirmed writes there and lost them, so it must
+/// recover. One that enters it now has confirmed nothing, like a replica that has only been away.
+void LocalState::start_cold(const Stamp& epoch, NodeId coordinator) {
+  if (is_ready() && epoch > epoch_) {
+    cold_epoch_ = epoch;
+    flush(epoch, coordinator, [](bool /*is_done*/) {});
+  }
+}
+
 void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
   flushed_by_ = peer;
   epoch_ = epoch;
@@ -512,6 +522,10 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
   if (epoch != epoch_) {
     wipe();
     return;
+  }
+  if (std::exchange(cold_epoch_, {}) == epoch && !epoch.is_zero()) {
+    state_.complete = state_.owned;
+    state_.has_adopted = true;
   }
   opening_.has_records = false;
   opening_.has_data = false;

@@ -113,6 +113,8 @@ class LocalState final : public StoreListener {
   const Stamp& epoch() const noexcept { return epoch_; }
   /// Enters `epoch`, unless the ring is in a later one. `done` tells whether the store was emptied.
   void flush(const Stamp& epoch, NodeId coordinator, Done done);
+  /// Enters `epoch` if it is later than the own one, and then counts as complete.
+  void start_cold(const Stamp& epoch, NodeId coordinator);
 
   /// Whether the peer has missed a flush that it would not take from this node's status.
   bool must_repeat_flush(const NodeStatus& peer) const;
@@ -159,6 +161,7 @@ class LocalState final : public StoreListener {
   std::uint64_t generation_ = 0;
   Stamp epoch_;
   NodeId flushed_by_ = 0;  // The node that has announced `epoch_`.
+  Stamp cold_epoch_;       // The replica is complete if the running wipe ends in this epoch.
   Stamp floor_;
   Stamp promised_;
   Stamp saved_ceiling_;
