@@ -41,6 +41,7 @@ struct StoreFigures {
   bool has_expiring_keys = false;
   /// How far that clock is ahead of this machine's, once that is known.
   std::optional<std::int64_t> clock_lead_ms{};
+  std::string eviction_policy{};     // The maxmemory-policy of a Redis server that evicts.
   std::uint64_t slow_commit_ms = 0;  // How long a durable store's commit takes if its disk is slow.
 };
 

@@ -95,6 +95,7 @@ void visit_fields(Visitor& visit, convergence::StoreFigures& store) {
   visit("limit_bytes", store.limit_bytes);
   visit("evictions", store.evictions);
   visit("write_refusal", store.write_refusal);
+  visit.if_present("eviction_policy", store.eviction_policy);
   visit.if_present("slow_commit_ms", store.slow_commit_ms);
 }
 

@@ -359,6 +359,7 @@ class PoolStore final : public NodeStore {
       sum.limit_bytes += part.limit_bytes;
       sum.evictions += part.evictions;
       sum.slow_commit_ms = std::max(sum.slow_commit_ms, part.slow_commit_ms);
+      sum.eviction_policy = std::max(sum.eviction_policy, part.eviction_policy);
       sum.is_damaged = sum.is_damaged || part.is_damaged;
       sum.has_expiring_keys = sum.has_expiring_keys || part.has_expiring_keys;
       if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {

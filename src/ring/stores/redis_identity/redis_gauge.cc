@@ -35,6 +35,7 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
                        .evictions = info_number(info, "evicted_keys")};
   // A step of the clock may already have removed the last expiring key.
   figures.has_expiring_keys = link_.has_expiring_keys || info_number(info, "expired_keys") != 0;
+  figures.eviction_policy = evicts_by(info) ? resp::info_field(info, "maxmemory_policy") : "";
   if (link_.is_full) {
     figures.write_refusal = "the server's memory is full; delete keys, or raise maxmemory";
   } else if (!link_.write_ban.empty()) {

@@ -347,7 +347,7 @@ void RedisIdentity::note_abilities(std::string_view info) {
     link_.context.log.write(
         base::LogLevel::Warning, kStoreLogModule,
         "the store may evict version records, which lets keys revert to older values; set "
-        "maxmemory-policy to noeviction or a volatile-* policy",
+        "maxmemory-policy to noeviction",
         {{"server", link_.session.endpoint().address.to_string()}, {"policy", policy}});
   }
 }

@@ -242,6 +242,12 @@ std::string store_problems_text(const convergence::Report& report) {
         "health\n",
         report.store.slow_commit_ms);
   }
+  if (!report.store.eviction_policy.empty()) {
+    text += fmt::format(
+        "warning: this node's server has the maxmemory-policy {}, but a ring over Redis does not "
+        "work as an evicting cache; set noeviction, or use the store memory or memcached\n",
+        base::terminal_safe(report.store.eviction_policy));
+  }
   if (report.store.evictions != 0 && report.store.limit_bytes != 0) {
     text += fmt::format(
         "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
