@@ -138,6 +138,8 @@ return replies)lua";
 ///
 /// A full server takes only a whole value that needs no more memory than the one that it replaces.
 /// A hash has the field `mark` until it is installed, because all its own fields may expire.
+/// APPEND refuses to exceed `proto-max-bulk-len`, but a script's SET does not. A follower can thus
+/// copy a string that only its leader's limit has allowed, without which its range would stall.
 inline constexpr std::string_view kStageScript = R"lua(
 local data, versions, key, previous, name, is_last, command, width, has_times, lifetime, mark = unpack(ARGV, 1, 11)
 local call, room = redis.call
@@ -162,7 +164,9 @@ local function build()
     call('UNLINK', name)
     return call('RESTORE', name, 0, payload)
   elseif command == 'SET' then
-    return call(previous == '' and 'SET' or 'APPEND', name, ARGV[12])
+    if previous == '' then return call('SET', name, ARGV[12]) end
+    if type(redis.pcall('APPEND', name, ARGV[12])) == 'number' then return end
+    return call('SET', name, call('GET', name) .. ARGV[12])
   end
   width = tonumber(width)
   if width == 3 then call('HSET', name, mark, '') end
