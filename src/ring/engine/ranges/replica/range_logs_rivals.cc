@@ -28,6 +28,31 @@ std::span<const RangeTail> tails_of(const NodeContext& node, NodeId id) {
   return status->tail->ranges;
 }
 
+/// A replica that joins a log forgets the position that its reloaded store remembers. Unless the
+/// log can serve, the next founder needs that position, or it would merge keys and could revive
+/// half of a transaction.
+bool remembers_position(const LogState& state, const PlaceSet& places, const Stamp& ballot) {
+  return std::ranges::any_of(state.replicas, [&](const StoredReplica& stored) {
+    return stored.places.overlaps(places) && stored.config.ballot >= ballot &&
+           is_remembered(stored);
+  });
+}
+
+/// Whether the log has a leader, or enough current voters for an election.
+bool can_serve(const LogDirectory& directory, const LogRange& range, const LogConfig& config) {
+  std::size_t current = 0;
+  for (const NodeId voter : config.voters) {
+    const RangeStatus* const status = directory.status_of(voter, range);
+    if (status != nullptr && status->config.ballot == config.ballot) {
+      if (status->leader != 0) {
+        return true;
+      }
+      current += status->is_current ? 1U : 0U;
+    }
+  }
+  return 2 * current >= config.voters.size();
+}
+
 }  // namespace
 
 /// A replica that joins a log replaces its data by that of the log's leader, and one that hands a
@@ -56,7 +81,9 @@ std::pair<NodeId, const LogConfig*> RangeLogs::find_announced(const LogRange& ra
 
 NodeId RangeLogs::join_announced(const LogRange& range) {
   const auto [announcer, latest] = find_announced(range);
-  if (latest == nullptr || !may_join(state(), *latest, range.range->places)) {
+  if (latest == nullptr || !may_join(state(), *latest, range.range->places) ||
+      (remembers_position(state(), range.range->places, latest->ballot) &&
+       !can_serve(directory_, range, *latest))) {
     return 0;
   }
   const log::History history = history_in(directory_.tail_of(announcer, range));
