@@ -70,7 +70,7 @@ TEST_P(Doubting, ClocksThatAreAllSetSoonAfterAPowerLossNeedNoOperator) {
   }
   stage.run_for(Seconds(60));
   for (const MemberIndex seat : {0U, 1U, 2U}) {
-    stage.node(seat).clock_offset_ms = -10'000 * static_cast<std::int64_t>(seat + 1);
+    stage.node(seat).clock_offset_ms = -20'000 * static_cast<std::int64_t>(seat + 1);
     stage.cluster.start(stage.node(seat));
   }
   for (Machine* const machine : stage.cluster.members()) {
@@ -121,7 +121,7 @@ TEST_P(Doubting, AnUpgradeTakesNoSteadyOffsetForAStep) {
   stage.simulation.stop_all();
   stage.node(1).clock_offset_ms = 10'000;
   for (Machine* const machine : stage.cluster.members()) {
-    machine->protocol = kTailProtocol;
+    machine->protocol = kLatestProtocol;
   }
   stage.simulation.start_all();
   stage.run_for(Seconds(10));
@@ -439,7 +439,7 @@ TEST_P(Doubting, ACopyingAndALaggingReplicaGoOnWithoutTheDamagedOne) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(Doubting, DamageBeforeAReplicaHasJoinedTheLogAfterAFlushNeedsTheOperator) {
+TEST_P(Doubting, DamageBeforeAReplicaHasJoinedTheLogAfterAFlushNeedsNoOperator) {
   DoubtStage stage(GetParam());
   stage.isolate(2);
   const std::size_t late = stage.node(2).address.machine;
@@ -458,11 +458,8 @@ TEST_P(Doubting, DamageBeforeAReplicaHasJoinedTheLogAfterAFlushNeedsTheOperator)
   stage.run_for(Millis(100));
   stage.hook = {};
   stage.rejoin(2);
-  stage.run_for(Seconds(10));
-  EXPECT_EQ(stage.refills(0), 0U);
-  EXPECT_NE(stage.report(1).blocked_by.find("no leader without"), std::string::npos);
-  EXPECT_TRUE(stage.force(1));
   stage.await_trust();
+  EXPECT_EQ(stage.refills(0), 1U);
   EXPECT_EQ(stage.stored(0).content, acknowledged.content);
   EXPECT_EQ(stage.finish(), "");
 }

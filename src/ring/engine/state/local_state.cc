@@ -7,6 +7,7 @@
 #include "ring/engine/state/node_runtime.h"
 #include "ring/engine/state/placement.h"
 #include "ring/engine/state/ports.h"
+#include "ring/log/entry.h"
 #include "ring/members/members.h"
 
 namespace kvferry::convergence {
@@ -15,6 +16,15 @@ namespace {
 /// Whether a server that has restarted synced every write before, and has loaded its files.
 bool has_kept_all_writes(const NodeState& stored, const StoreOpening& opening) {
   return stored.syncs_writes && opening.syncs_writes && opening.has_reloaded;
+}
+
+/// Returns the stored replica with which a complete node enters an epoch. Such a node has not been
+/// in the epoch before, so it has forgotten no vote there. The replica lets it count as a witness,
+/// so that a majority can found a log although a member fails just after the flush.
+StoredReplica make_witness(const Stamp& epoch, const PlaceSet& places) {
+  return {.config = {.ballot = epoch, .is_merged = true},
+          .places = places,
+          .hard_state = encode(log::HardState{.standing = log::Standing::Copying})};
 }
 
 void report_unusable_state(const NodeRuntime& node, bool is_of_another_node) {
@@ -503,6 +513,9 @@ void LocalState::wipe() {
   state_.horizon = epoch_;
   state_.synced = std::max(state_.synced, epoch_);
   state_.log = {.phase = state_.log.phase};
+  if (!state_.complete.empty() && !epoch_.is_zero()) {
+    state_.log.replicas = {make_witness(epoch_, state_.complete)};
+  }
   NodeState wiped = stored_form();
   wiped.epoch = epoch_;
   node_.store.wipe(serialize(wiped),
