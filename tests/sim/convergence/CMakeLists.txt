@@ -14,6 +14,7 @@ add_executable(convergence_sim_test
   fake_store_sync.cc
   fake_store_waves.cc
   faults.cc
+  flush_scenarios.cc
   forks.cc
   history.cc
   log_scenarios.cc
@@ -40,6 +41,7 @@ add_executable(convergence_sim_test
   doubt_test.cc
   failover_test.cc
   files_test.cc
+  flush_test.cc
   fork_test.cc
   choice_test.cc
   drill_test.cc
@@ -49,6 +51,7 @@ add_executable(convergence_sim_test
   hard_requests_test.cc
   leadership_test.cc
   purge_limits_test.cc
+  routine_test.cc
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc

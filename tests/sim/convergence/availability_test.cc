@@ -94,7 +94,7 @@ std::int64_t longest_wait_in_restart(LogStage& stage, MemberIndex seat) {
   load.run_until("the drain", [&] { return machine.engine()->is_drained(); });
   stage.cluster.kill(machine);
   load.run_for(Millis(300));
-  machine.protocol = kTailProtocol;
+  machine.protocol = kLatestProtocol;
   stage.cluster.start(machine);
   load.run_for(Millis(600));
   return load.end();

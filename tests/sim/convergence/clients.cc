@@ -81,6 +81,10 @@ const Clients::Request* Clients::flush(Machine& machine) {
   }
   Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
                            {.kind = Command::Kind::Delete, .keys = keys_});
+  // A walk can miss a key that has yet to arrive from another datacenter.
+  request.is_durable = cluster_.layout().datacenters.size() == 1;
+  cluster_.ledger().has_flushes = true;
+  flushes_.push_back(&request);
   record(request);
   machine.engine()->run_keyless(
       {.kind = request.kind, .level = request.level},
@@ -90,6 +94,11 @@ const Clients::Request* Clients::flush(Machine& machine) {
 
 Clients::Request& Clients::begin(Machine& machine, Operation::Kind kind, Consistency level,
                                  Command command) {
+  for (Request* const flush : flushes_) {
+    if (!flush->is_open() && flush->ended == History::kNever) {
+      flush->ended = history_.tick();  // Its client has seen its node die.
+    }
+  }
   command.element = history_.new_element();
   Request& request = requests_.emplace_back(Request{.machine = &machine,
                                                     .process = machine.process,
@@ -376,6 +385,29 @@ void Clients::check_single_execution(const Request& update, const std::string& k
     }
     before = element;
   }
+}
+
+void Clients::check_flushes() {
+  if (flushes_.empty() || cluster_.layout().are_caches) {
+    return;
+  }
+  const History::Moment end = std::ranges::max(flushes_, {}, &Request::ended)->ended;
+  const Stamp epoch = cluster_.members().front()->saved_state().value_or(NodeState()).epoch;
+  const auto is_erased = [&epoch](const Execution& one) {
+    return one.is_logged && one.epoch.value_or(epoch) < epoch;
+  };
+  for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
+    if (request.began < end || !request.has_succeeded() || request.level == Consistency::DcOne ||
+        request.kind == Operation::Kind::Read) {
+      continue;
+    }
+    const std::vector<Execution>& executions =
+        cluster_.ledger().executions[request.command.element];
+    if (!executions.empty() && std::ranges::all_of(executions, is_erased)) {
+      run_.fail(label_of(request) + " has been erased by a flush that had ended before it began");
+    }
+  }
+  flushes_.clear();
 }
 
 const Clients::Request* Clients::find_unanswered() const {

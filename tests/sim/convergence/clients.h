@@ -68,6 +68,9 @@ class Clients {
   /// Checks the requests since the last call, for each tag whose requests were all serial, and that
   /// they lead to the present values of the replicas if `are_replicas_equal`.
   void check_serial_order(bool are_replicas_equal);
+  /// Checks that no flush, even one that has failed, has erased a write that began after its end.
+  /// The replicas must agree.
+  void check_flushes();
 
  private:
   static Operation::Kind classify(const Command& command);
@@ -93,6 +96,7 @@ class Clients {
   History& history_;
   std::vector<std::string> keys_;
   std::deque<Request> requests_;
+  std::vector<Request*> flushes_;  // Since the last check_flushes().
   std::size_t checked_requests_ = 0;
   std::set<std::string, std::less<>> unordered_tags_;
   std::set<std::string> rearranged_keys_;  // Their elements may have changed places.

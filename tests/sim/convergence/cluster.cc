@@ -133,6 +133,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
       .name = machine.address.name()};
   machine.id = id_of(machine.node);
   machine.protocol = protocol;
+  machine.server.is_cache = layout_.are_caches;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
   machine.server.sync_time = layout_.sync_time;

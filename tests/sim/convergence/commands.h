@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -90,7 +91,8 @@ struct Execution {
   std::vector<Entry> before{};
   std::vector<Entry> after{};
   std::string reply{};
-  bool is_logged = false;  // The leader of a log has run it.
+  bool is_logged = false;        // The leader of a log has run it.
+  std::optional<Stamp> epoch{};  // That of the store, in a run with flushes.
 
   bool has_changed() const { return before != after; }
 };

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/sim/convergence/flush_scenarios.h"
 #include "tests/sim/convergence/forks.h"
 #include "tests/sim/convergence/log_scenarios.h"
 #include "tests/sim/convergence/member_scenarios.h"
@@ -142,6 +143,17 @@ TEST_P(ConvergenceSim, KeepsThePromisesDespiteOneForkedStore) {
   }
 }
 
+TEST_P(ConvergenceSim, KeepsThePromisesAndItsReplicasThroughRoutineEvents) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_routine(seed, statistics), ""); });
+  for (const std::string_view event : {"slow fsyncs", "small clock steps", "flushes done",
+                                       "flushes not executed", "flushes unknown"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
@@ -210,6 +222,8 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"AnswerAfterSync", Safeguard::AnswerAfterSync, 1, run_crash_before_sync},
     {"CommitAfterSync", Safeguard::CommitAfterSync, 1, run_crash_before_sync},
     {"UnsyncedNeedsProtocol", Safeguard::UnsyncedNeedsProtocol, 1, run_crash_beside_old_followers},
+    {"FlushAtSeenPosition", Safeguard::FlushAtSeenPosition, 1, run_late_flush},
+    {"FlushAfterCommit", Safeguard::FlushAfterCommit, 1, run_uncommitted_flush},
     {"SkipContained", Safeguard::SkipContained},
     {"FetchOnMismatch", Safeguard::FetchOnMismatch},
     {"RepairMissed", Safeguard::RepairMissed, 1, run_missed_effect},
@@ -218,6 +232,7 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"Fence", Safeguard::Promise, 473},
     {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest, 69},
+    {"InheritFlush", Safeguard::InheritFlush, 1, run_flush_across_founding},
     {"UnorderedBarrier", Safeguard::UnorderedBarrier, 1, run_unordered_overwrite},
     {"PiecesOfOneVersion", Safeguard::PiecesOfOneVersion, 1, run_change_between_pieces},
     {"EqualRingIds", Safeguard::EqualRingIds, 1, run_stranger_at_members_address},

@@ -122,12 +122,22 @@ void FakeStore::enqueue(std::unique_ptr<Call> call) {
     return;
   }
   base::SteadyTime time = run_.now() + latency();
-  if (!server_.reorders || is_wipe) {
+  if (!server_.reorders || is_wipe || run_.now() < fsync_end_) {
     time = std::max(time, last_execution_);
   }
   last_execution_ = std::max(last_execution_, time);
   run_.world().after(std::chrono::ceil<base::Micros>(time - run_.now()),
                      [this, id] { execute_call(id); });
+}
+
+void FakeStore::await_fsync() {
+  const base::SteadyTime now = run_.now();
+  const bool is_next_planned = fsync_end_ > now + server_.fsync_time;
+  if (server_.fsync_time.count() != 0 && !is_next_planned) {
+    run_.count("slow fsyncs");
+    fsync_end_ = std::max(now, fsync_end_) + server_.fsync_time;
+    last_execution_ = std::max(last_execution_, fsync_end_);
+  }
 }
 
 void FakeStore::execute_call(std::uint64_t id) {
@@ -233,7 +243,9 @@ void FakeStore::try_to_open() {
   const StoreImage& image = server_.image;
   StoreOpening opening{.state = image.state,
                        .is_intact = image.is_intact,
+                       .is_volatile = server_.is_cache,
                        .format = "sim",
+                       .databases = {.count = 1},
                        .has_reloaded = !image.is_intact && !image.state.empty(),
                        .takes_pieces = true};
   opening.has_records = std::ranges::any_of(
@@ -422,6 +434,9 @@ void FakeStore::submit_work(const LogWork& work, Done<Result> done,
   if constexpr (std::is_same_v<Part, LogRequest>) {
     slow_down(work, keys);
   }
+  if (!work.hard_state.empty()) {
+    await_fsync();
+  }
   submit(
       stripes_of(keys), std::span(keys).first(changes * keys.size()), std::move(checked),
       [this, work, action, keys] { return break_over(keys) ? Result{} : (this->*action)(work); });
@@ -507,7 +522,19 @@ void FakeStore::list_segment(std::uint32_t segment, Done<Listing> done) {
 }
 
 void FakeStore::browse(const KeyQuery& /*query*/, Done<Browsed> done) {
-  submit(0, {}, std::move(done), [] { return Browsed{.outcome = StoreOutcome::Rejected}; });
+  submit(0, {}, std::move(done), [this] {
+    Browsed browsed{.outcome = StoreOutcome::Done};
+    for (const auto& [key, entry] : server_.image.entries) {
+      if (find(key).is_present()) {
+        browsed.page.words.push_back(key);
+      }
+    }
+    return browsed;
+  });
+}
+
+Removal FakeStore::removal_of(std::string_view key) const {
+  return {.command = encode(Command{.kind = Command::Kind::Delete, .keys = {std::string(key)}})};
 }
 
 void FakeStore::scan(const std::string& cursor, Done<ScanPage> done) {
@@ -530,6 +557,7 @@ void FakeStore::scan(const std::string& cursor, Done<ScanPage> done) {
 }
 
 void FakeStore::save(std::string_view state, Done<StoreOutcome> done) {
+  await_fsync();
   submit(0, {}, std::move(done), [this, state = std::string(state)] {
     server_.image.state = state;
     server_.image.is_intact = true;
@@ -542,6 +570,7 @@ void FakeStore::check_wipe(Done<FlushRefusals> done) {
 }
 
 void FakeStore::wipe(std::string_view state, Done<StoreOutcome> done) {
+  await_fsync();
   submit(kAllStripes, {}, std::move(done), [this, state = std::string(state)] {
     run_.trace(server_.name + " WIPES its store");
     server_.image = {.state = state, .is_intact = true};

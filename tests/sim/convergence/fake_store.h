@@ -56,6 +56,8 @@ struct StoreServer {
   bool can_exceed_limit = true;  // See LogWork::is_forced.
   bool reorders = false;
   bool is_slow = false;
+  bool is_cache = false;
+  base::Micros fsync_time{};    // Each save and each work that writes takes this much longer.
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   double stall_chance = 0;      // Of each call, and again of its reply.
   /// Unless it is 0, a leader's work is reported before an fsync that takes about this long.
@@ -106,6 +108,7 @@ class FakeStore final : public Store {
   void read(std::span<const std::string> keys, std::string_view command,
             Done<Inspection> done) override;
   void write(const Write& write, Done<Written> done) override;
+  Removal removal_of(std::string_view key) const override;
   bool may_write_other_keys(std::string_view command) const override;
   bool may_read_other_keys(std::string_view command) const override;
   std::optional<std::int64_t> added_elements(std::string_view command) const override;
@@ -125,7 +128,7 @@ class FakeStore final : public Store {
   void erase(const std::string& key, Done<StoreOutcome> done) override;
   void list(std::span<const std::uint16_t> segments, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
-  /// The simulated protocol has no such queries, so this rejects them.
+  /// The simulated protocol has no such queries, so this only lists all keys for a flush.
   void browse(const KeyQuery& query, Done<Browsed> done) override;
   void save(std::string_view state, Done<StoreOutcome> done) override;
   void check_wipe(Done<FlushRefusals> done) override;
@@ -174,6 +177,8 @@ class FakeStore final : public Store {
   void submit_work(const LogWork& work, Done<Result> done,
                    Result (FakeStore::*action)(const LogWork&));
   void enqueue(std::unique_ptr<Call> call);
+  /// Holds the next calls back until the end of the next fsync, which they share.
+  void await_fsync();
   void execute_call(std::uint64_t id);
   void complete_soon(std::uint64_t id);
   void complete(std::uint64_t id, bool has_failed);
@@ -246,6 +251,7 @@ class FakeStore final : public Store {
   };
   std::map<std::uint64_t, StagedValue> staged_values_;
   base::SteadyTime last_execution_;
+  base::SteadyTime fsync_end_;
   base::SteadyTime slow_deadline_;  // The connection times out if slow work lasts beyond it.
   std::array<base::SteadyTime, kStripeCount> last_completion_{};
 };

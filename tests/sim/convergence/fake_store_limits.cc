@@ -14,7 +14,7 @@ constexpr base::Millis kStoreTimeout{5'000};
 
 void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys) {
   const StoreLimits& limits = server_.limits;
-  if (std::ranges::count(keys, limits.slow_key) == 0) {
+  if (limits.slow_key.empty() || std::ranges::count(keys, limits.slow_key) == 0) {
     return;
   }
   slow_deadline_ = run_.now() + kStoreTimeout + work.extra_time;
@@ -35,7 +35,7 @@ void FakeStore::watch_slow_work(base::SteadyTime end) {
 }
 
 bool FakeStore::break_over(std::span<const std::string> keys) {
-  if (std::ranges::count(keys, server_.limits.fatal_key) == 0) {
+  if (server_.limits.fatal_key.empty() || std::ranges::count(keys, server_.limits.fatal_key) == 0) {
     return false;
   }
   server_.limits.broken_connections += connection_ == Connection::Open ? 1U : 0U;

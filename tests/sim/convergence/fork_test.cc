@@ -170,7 +170,7 @@ TEST_P(Histories, NoNodeWritesFormatFourWhileAMemberRunsAnEarlierRelease) {
   for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_TRUE(std::ranges::none_of(stage.cluster.members(), has_tail));
     stage.cluster.kill(stage.node(seat));
-    stage.node(seat).protocol = kTailProtocol;
+    stage.node(seat).protocol = kLatestProtocol;
     stage.cluster.start(stage.node(seat));
     stage.simulation.await_serving();
     stage.ask(seat, Kind::Append);

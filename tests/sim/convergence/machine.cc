@@ -176,7 +176,11 @@ bool Process::is_latest_of_own_key(const std::string& key, const Version& versio
 }
 
 void Process::on_executed(const Command& command, const Execution& execution) {
-  ledger_.executions[command.element].emplace_back(execution).number = ++ledger_.execution_count;
+  Execution& noted = ledger_.executions[command.element].emplace_back(execution);
+  noted.number = ++ledger_.execution_count;
+  if (const auto state = ledger_.has_flushes ? machine_.saved_state() : std::nullopt) {
+    noted.epoch = state->epoch;
+  }
 }
 
 void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {

@@ -24,6 +24,7 @@ struct Ledger {
   std::map<std::pair<std::string, Version>, Content> contents{};  // Of each key and version.
   std::map<Element, std::vector<Execution>> executions{};         // Of each request.
   std::uint64_t execution_count = 0;
+  bool has_flushes = false;
   /// Whether a replica that discards a write which it knew to be committed fails the run. Only
   /// `force`, and a majority of stores that forget, may make one do that.
   bool guards_commits = false;
@@ -36,7 +37,7 @@ struct Machine {
   StoreServer server{};
   std::optional<StoreImage> snapshot{};
   std::int64_t clock_offset_ms = 0;
-  std::uint32_t protocol = kTailProtocol;              // The highest that its program offers.
+  std::uint32_t protocol = kLatestProtocol;            // The highest that its program offers.
   bool is_capable = true;                              // Its configuration has `convergence: on`.
   bool is_listed = true;                               // Discovery reports it.
   std::optional<std::vector<ring::RingNode>> seeds{};  // They replace what discovery reports.

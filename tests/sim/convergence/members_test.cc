@@ -110,7 +110,7 @@ TEST_P(ListOfMembers, AStoreFromBeforeTheIdIsKnownByItsIncarnation) {
   const StoreImage before = stage.node(2).server.image;
   stage.simulation.stop_all();
   for (Machine* const machine : stage.cluster.members()) {
-    machine->protocol = kTailProtocol;
+    machine->protocol = kLatestProtocol;
   }
   ASSERT_EQ(stage.finish(), "");
   for (const bool restarts_node : {false, true}) {

@@ -62,8 +62,8 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.01) ? 8 : 4;
-  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kTailProtocol;
-  if (settings.protocol == kTailProtocol && run.chance(0.1)) {
+  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kLatestProtocol;
+  if (settings.protocol == kLatestProtocol && run.chance(0.1)) {
     settings.protocol = kLogProtocol;
   }
   shrink_some_limits(run, settings.log);
@@ -218,7 +218,6 @@ class RandomRun {
       }
     });
     disturb(length, 16);
-    force_after_flush();
     // If the faulty leader leaves only copying followers, they merge their keys. A write that was
     // not acknowledged may then remain in part, which the promises allow. No acknowledged one may
     // be lost.
@@ -232,7 +231,62 @@ class RandomRun {
     simulation_.stop_all();
   }
 
+  /// Disks are slow, clocks make small steps and flushes fail, amid the faults that lose no data.
+  /// None of that may cost a replica.
+  void play_routine() {
+    simulation_.start_all();
+    simulation_.await_serving();
+    follow_wall_clocks(cluster_, true);
+    workload_.choose_mixture();
+    if (run_.chance(0.5)) {
+      workload_.add_flushes();
+    }
+    trap_chance_ = 0.5;
+    faults_ = {any_fault_without_loss(run_), any_fault_without_loss(run_)};
+    const Millis length(2'000);
+    for (std::size_t count = run_.below(3); count > 0; --count) {
+      run_.world().after(run_.up_to(length / 2), [this] { step_clock_briefly(); });
+    }
+    if (run_.chance(0.6)) {
+      run_.world().after(run_.up_to(length / 2), [this, length] { slow_disks_down(length / 2); });
+    }
+    disturb(length, 16);
+    simulation_.settle();
+    for (const Machine* const machine : cluster_.members()) {
+      if (machine->server.refills != 0) {
+        run_.fail(machine->node.name + " has refilled itself after a routine event");
+      }
+    }
+    simulation_.probe();
+    simulation_.stop_all();
+  }
+
  private:
+  /// Two of these stay below kSmallStepsMax. The store's keys do not notice them.
+  void step_clock_briefly() {
+    Machine* const leader = run_.chance(0.6) ? cluster_.leader() : nullptr;
+    Machine& machine = leader != nullptr ? *leader : cluster_.any_member();
+    const auto step_ms = run_.one_of<std::int64_t>({1'200, 2'000});
+    run_.trace("the clock of " + machine.node.name + " STEPS by " + std::to_string(step_ms));
+    run_.count("small clock steps");
+    machine.clock_offset_ms += step_ms;
+    run_.world().after(run_.up_to(Millis(900)),
+                       [&machine, step_ms] { machine.clock_offset_ms -= step_ms; });
+  }
+
+  void slow_disks_down(Millis duration) {
+    const Millis fsync_time =
+        cluster_.layout().settings.log.stall_timeout * run_.one_of({2, 3, 4}) / 3;
+    const bool is_everywhere = run_.chance(0.7);
+    for (Machine* const machine : cluster_.members()) {
+      if (is_everywhere || run_.chance(0.4)) {
+        run_.trace("the disk of " + machine->node.name + " is SLOW");
+        machine->server.fsync_time = fsync_time;
+        run_.world().after(duration, [machine] { machine->server.fsync_time = {}; });
+      }
+    }
+  }
+
   /// Returns the ballot of the latest log that has begun with a merge, and that some member stores.
   Stamp latest_merged_log() {
     Stamp latest;
@@ -243,28 +297,6 @@ class RandomRun {
       }
     }
     return latest;
-  }
-
-  /// A replica that has missed the founding after a flush is no witness until it has copied. If
-  /// damage closes a second store meanwhile, no majority is intact, so the ring asks for the
-  /// operator.
-  void force_after_flush() {
-    const auto is_flushed_and_damaged = [](const Machine* machine) {
-      return machine->server.damaged_stripes != 0 &&
-             !machine->saved_state().value_or(NodeState()).epoch.is_zero();
-    };
-    if (std::ranges::none_of(cluster_.members(), is_flushed_and_damaged)) {
-      return;
-    }
-    run_.world().run_for(Millis(3'000));
-    for (const Machine* const machine : cluster_.members()) {
-      Engine* const engine = machine->engine();
-      if (engine != nullptr &&
-          engine->report().blocked_by.find("no leader without") != std::string::npos) {
-        run_.count("logs forced after a flush and damage");
-        std::ignore = engine->command({.kind = OperatorCommand::Kind::Force});
-      }
-    }
   }
 
   void add_existing_data() {
@@ -536,7 +568,7 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
 std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, Protocols::Any);
-  layout.settings.protocol = kTailProtocol;
+  layout.settings.protocol = kLatestProtocol;
   if (layout.datacenters == std::vector<std::vector<std::size_t>>{{1}}) {
     layout.datacenters = {{1, 1, 1}};  // A ring of one has no members to mistake.
   }
@@ -549,7 +581,7 @@ std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeg
 std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, Protocols::Any);
-  layout.settings.protocol = kTailProtocol;
+  layout.settings.protocol = kLatestProtocol;
   layout.keeps_records = true;
   std::vector<std::size_t>& racks = layout.datacenters.front();
   racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
@@ -566,13 +598,23 @@ std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguar
 std::string run_random_doubt(std::uint64_t seed, Statistics& statistics) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
-  layout.settings.protocol = kTailProtocol;
+  layout.settings.protocol = kLatestProtocol;
   layout.keeps_records = true;
   for (std::vector<std::size_t>& racks : layout.datacenters) {
     racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
   }
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play_doubt();
+  return run.violation();
+}
+
+std::string run_random_routine(std::uint64_t seed, Statistics& statistics) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
+  layout.settings.protocol = kLatestProtocol;
+  layout.keeps_records = true;
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play_routine();
   return run.violation();
 }
 

@@ -29,6 +29,8 @@ std::string run_random_fork(std::uint64_t seed, Statistics& statistics,
                             Safeguard removed = Safeguard::None);
 /// The same for a ring in which one store is damaged, or one clock is stepped (store_faults.h).
 std::string run_random_doubt(std::uint64_t seed, Statistics& statistics);
+/// The same for a ring with slow disks, small steps of its clocks, and many flushes.
+std::string run_random_routine(std::uint64_t seed, Statistics& statistics);
 
 /// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);

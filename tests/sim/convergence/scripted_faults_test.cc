@@ -26,7 +26,7 @@ class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
 /// Odd seeds use logs.
 class EitherProtocol : public ConvergenceScript {
  protected:
-  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kTailProtocol); }
+  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kLatestProtocol); }
 };
 
 bool announces_departure(const Transmission& message) {
@@ -191,8 +191,8 @@ bool starts_epoch(const Transmission& message) {
          !flush.epoch.is_zero();
 }
 
-TEST_P(EitherProtocol, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
-  Stage stage(GetParam(), Safeguard::None, settings());
+TEST_P(EitherProtocol, AFlushOfCachesThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
+  Stage stage(GetParam(), Safeguard::None, settings(), true);
   stage.hook = [](Transmission& message) {
     message.breaks_connection = starts_epoch(message);
     message.delay += Millis(message.type == MessageType::Digests ? 200 : 0);
@@ -204,8 +204,8 @@ TEST_P(EitherProtocol, AFlushThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, AFlushRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
-  Stage stage(GetParam(), Safeguard::None, settings());
+TEST_P(EitherProtocol, AFlushOfCachesRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
+  Stage stage(GetParam(), Safeguard::None, settings(), true);
   stage.hook = [&](Transmission& message) {
     message.delay += Millis(message.to == stage.third->address.machine ? 60 : 0);
   };

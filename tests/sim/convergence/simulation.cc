@@ -201,6 +201,7 @@ void Simulation::settle() {
   if (const std::string violation = history_.check(); !violation.empty()) {
     run_.fail(violation);
   }
+  clients_.check_flushes();
   clients_.check_serial_order(true);
   for (std::size_t i = 0; i < values.size(); ++i) {
     history_.restart(clients_.keys()[i], {values[i]});

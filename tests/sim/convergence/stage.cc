@@ -5,11 +5,11 @@
 namespace kvferry::convergence::sim {
 namespace {
 
-Layout stage_layout(Settings settings, Safeguard removed) {
+Layout stage_layout(Settings settings, Safeguard removed, bool are_caches) {
   settings.options.has_hints = false;
   settings.options.repairs_reads = false;
   settings.removed_for_test = removed;
-  return {.settings = std::move(settings)};
+  return {.settings = std::move(settings), .are_caches = are_caches};
 }
 
 }  // namespace
@@ -20,8 +20,8 @@ Settings settings_of(std::uint32_t protocol) {
   return settings;
 }
 
-Stage::Stage(std::uint64_t seed, Safeguard removed, const Settings& settings)
-    : run(seed, statistics), simulation(run, stage_layout(settings, removed), {key}) {
+Stage::Stage(std::uint64_t seed, Safeguard removed, const Settings& settings, bool are_caches)
+    : run(seed, statistics), simulation(run, stage_layout(settings, removed, are_caches), {key}) {
   Cluster& cluster = simulation.cluster();
   cluster.fabric().add_hook([this](Transmission& message) {
     if (hook) {

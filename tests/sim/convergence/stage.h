@@ -19,7 +19,7 @@ Settings settings_of(std::uint32_t protocol);
 struct Stage {
   /// Returns just after an exchange of statuses. The key has a value, and no ballot is held.
   explicit Stage(std::uint64_t seed, Safeguard removed = Safeguard::None,
-                 const Settings& settings = settings_of(1));
+                 const Settings& settings = settings_of(1), bool are_caches = false);
 
   /// Sends a request, and returns as soon as it is answered.
   void complete(Machine& machine, Command::Kind kind, Expiry expiry = Command::kKeepExpiry,

@@ -25,6 +25,8 @@ class Workload {
   void choose_mixture();
   /// Restricts the mixture to these kinds and to one key.
   void focus(std::vector<Command::Kind> kinds);
+  /// Adds flushes to the mixture.
+  void add_flushes() { flush_chance_ = 0.1; }
   /// Sends a request or a batch through any node.
   void send();
 
