@@ -1,0 +1,86 @@
+"""A ring from the `ring init` of the previous release is upgraded node by node under load, and no node has to recover.
+
+KVFERRY_OLD_BINARY names that release, which must be 0.4.0 or later.
+"""
+
+import contextlib
+import os
+import time
+from unittest import mock
+
+import pytest
+
+from support.faulty_ring import restarted, upgraded_in_place
+from support.ring import engine_in_turn
+from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes, numbered
+from support.upgrades import Traffic
+
+OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
+PAUSE_SECONDS = 0.01
+
+pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+
+
+@contextlib.contextmanager
+def old_ring(folder, store: str):
+    with contextlib.ExitStack() as ends:
+        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
+            ring = ends.enter_context(TrialRing(folder, engine_in_turn(len(store)), store))
+            for node in ring.nodes:  # The packaged service has such a socket.
+                node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/%s\n" % (folder, node.rack))
+            ring.start_all()
+        yield ring
+
+
+@pytest.mark.parametrize("restart", [restarted, upgraded_in_place])
+@pytest.mark.parametrize("store", ["durable", "redis"])
+def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, store, restart):
+    acknowledged = {}
+
+    def writing(node):
+        def step(number: int):
+            key = "%s:%d" % (node.rack, number)
+            with contextlib.suppress(ConnectionError):
+                if ring.ask(node, "SET", key, number, "EX", 86400) == b"OK":
+                    acknowledged[key] = b"%d" % number
+            time.sleep(PAUSE_SECONDS)
+        return step
+
+    def wait_writes():
+        wanted = len(acknowledged) + 30
+        ring.wait(lambda: len(acknowledged) >= wanted, "the ring takes writes")
+
+    with old_ring(tmp_path, store) as ring:
+        with Traffic(*map(writing, ring.nodes)):
+            wait_writes()
+            for node in ring.leader_first():
+                with restart(ring, node):
+                    wait_writes()
+                ring.wait_healthy()
+                wait_writes()
+        for node in ring.nodes:
+            assert ring.read(node, acknowledged) == acknowledged
+        ring.wait_stored(acknowledged)
+
+        # The stores now have the identities of this release, which do not depend on the files' attributes.
+        ring.shut_down(*ring.nodes)
+        for node in ring.nodes:
+            change_attributes(node.data)
+        assert ring.start_all().read(ring.leader(), acknowledged) == acknowledged
+        assert not ring.logged(RECOVERY, DOUBT)
+
+
+@pytest.mark.parametrize("store", ["durable", "redis"])
+def test_an_upgraded_node_flushes_a_mixed_ring(tmp_path, store):
+    with old_ring(tmp_path, store) as ring:
+        nodes = ring.leader_first()[::-1]
+        for node in nodes:
+            with restarted(ring, node):
+                old = ring.write(ring.running()[0], numbered("old", 2000))
+            assert ring.wait_healthy().ask(node, "FLUSHALL") == b"OK"
+            later = ring.write(node, {"later": node.rack.encode()})
+            for each in nodes:
+                assert ring.insist(each, "KEYS", "*") == [b"later"]
+            ring.wait_stored({**later, **dict.fromkeys(list(old)[::100])})
+        ring.wait_healthy()
+        assert not ring.logged(RECOVERY, DOUBT)

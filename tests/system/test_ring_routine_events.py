@@ -1,0 +1,215 @@
+"""Routine events on a ring from `ring init`. A majority of intact hosts serves without an operator, and loses nothing."""
+
+import contextlib
+import itertools
+import os
+import subprocess
+
+import pytest
+
+from support.ring import engine_in_turn
+from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes
+
+FSYNC_MS = 1200
+STEP_SECONDS = 2
+OWN_MOUNTS = ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else [])]
+DEFAULT_FSYNC, RELAXED_FSYNC = "  hint_dir:", "  durable_fsync: everysec\n  hint_dir:"
+
+
+class Application:
+    """Remembers what the ring has acknowledged. A deleted key has the value None."""
+
+    def __init__(self, ring):
+        self.ring, self.values = ring, {}
+        self._phrases, self._known = (), set()
+        self._numbers = itertools.count()
+
+    def watch_for(self, *phrases):
+        """From now on, no node may log one of the phrases."""
+        self._phrases, self._known = phrases, set(self.ring.logged(*phrases))
+
+    def check_logs(self):
+        assert not set(self.ring.logged(*self._phrases)) - self._known
+
+    def write(self, node):
+        """The key expires, because only a store with such keys depends on its clock."""
+        key = "order:%d" % next(self._numbers)
+        self.ring.wait(lambda: self.check_logs() or self.ring.ask(node, "SET", key, "paid", "EX", 86400) == b"OK",
+                       "the ring takes a write")
+        self.values[key] = b"paid"
+
+    def delete_all(self, node):
+        self.ring.insist(node, "DEL", *self.values)
+        self.values = dict.fromkeys(self.values)
+        self.ring.wait_stored(self.values)
+
+    def check(self):
+        """Each running node takes a write, and returns all that was acknowledged."""
+        for node in self.ring.running():
+            self.write(node)
+            assert self.ring.read(node, self.values) == self.values
+        self.check_logs()
+
+
+def orderly_restart(ring, _application):
+    node = ring.leader()
+    ring.shut_down(node)
+    ring.start(node)
+
+
+def kill(ring, _application):
+    node = ring.leader()
+    ring.crash(node)
+    ring.start(node)
+
+
+def changed_attributes(ring, _application):
+    node = ring.leader_first()[-1]
+    ring.shut_down(node)
+    change_attributes(node.data)
+    ring.start(node)
+
+
+def new_mount_namespace(ring, _application):
+    """The packaged service and every container get one at each start."""
+    node = ring.leader_first()[-1]
+    ring.shut_down(node)
+    ring.start(node, OWN_MOUNTS)
+
+
+def new_mount_namespace_with_everysec(ring, application):
+    node = ring.leader_first()[-1]
+    node.edit(DEFAULT_FSYNC, RELAXED_FSYNC)
+    for prefix in ([], OWN_MOUNTS):
+        ring.shut_down(node)
+        ring.start(node, prefix)
+        application.check()
+    node.edit(RELAXED_FSYNC, DEFAULT_FSYNC)
+    ring.shut_down(node)
+    ring.start(node)
+
+
+def redis_restart(ring, _application):
+    node = ring.leader()
+    node.store.process.terminate()
+    ring.start_store(node)
+
+
+def redis_restart_without_keys(ring, application):
+    """The node cannot tell a drained queue from a flush past the ring, so it may doubt its store, but it keeps its vote."""
+    application.watch_for(RECOVERY)
+    application.delete_all(ring.leader())
+    redis_restart(ring, application)
+
+
+def host_restart_without_keys(ring, application):
+    application.watch_for(RECOVERY)
+    leader, *_, node = ring.leader_first()
+    application.delete_all(leader)
+    ring.shut_down(node)
+    ring.start(node)
+
+
+def clock_steps_on_the_leader(ring, application):
+    """The second step strikes whichever node leads by then. In the end both clocks are right again, for the next test."""
+    stepped = []
+    for seconds in (STEP_SECONDS, -STEP_SECONDS):
+        stepped.append((ring.leader(), seconds))
+        ring.step_clock(*stepped[-1])
+        application.check()
+    if stepped[0][0] is not stepped[1][0]:
+        for node, seconds in stepped:
+            ring.step_clock(node, -seconds)
+
+
+def clock_steps_on_a_follower(ring, application):
+    node = ring.leader_first()[-1]
+    ring.step_clock(node, -STEP_SECONDS)
+    application.check()
+    ring.step_clock(node, STEP_SECONDS)
+
+
+def slow_disks(ring, application):
+    with ring.slow_disks():
+        assert ring.ask(ring.leader_first()[-1], "SET", "slow", "paid") == b"OK"
+    application.values["slow"] = b"paid"
+
+
+EVERY_STORE = [orderly_restart, kill, changed_attributes, new_mount_namespace, clock_steps_on_the_leader,
+               clock_steps_on_a_follower]
+# Elections take longer for a while after slow disks, so those come last.
+EVENTS = {"durable": [*EVERY_STORE, new_mount_namespace_with_everysec, slow_disks],
+          "redis": [*EVERY_STORE, redis_restart, redis_restart_without_keys, host_restart_without_keys, slow_disks]}
+
+
+class SharedRing:
+    """Keeps a ring for the next test of the same kind, unless a test has failed on it.
+
+    A node tolerates ten seconds of clock steps, so one ring has room for each event only once.
+    """
+
+    def __init__(self, folders):
+        self._folders, self._ends = folders, contextlib.ExitStack()
+        self._kind = self._application = None
+
+    @contextlib.contextmanager
+    def borrowed(self, store: str, is_host_down: bool):
+        if self._kind != (store, is_host_down):
+            self.close()
+            ring = self._ends.enter_context(TrialRing(self._folders.mktemp(store), engine_in_turn(is_host_down), store,
+                                                      fsync_ms=FSYNC_MS, has_clocks=True))
+            self._application = Application(ring.start_all())
+        self._kind = None
+        yield self._application.ring, self._application
+        self._kind = (store, is_host_down)
+
+    def close(self):
+        self._ends.close()
+
+
+@pytest.fixture(name="shared", scope="module")
+def fixture_shared(tmp_path_factory):
+    with contextlib.closing(SharedRing(tmp_path_factory)) as shared:
+        yield shared
+
+
+@pytest.mark.parametrize("store, is_host_down, event", [
+    pytest.param(store, is_host_down, event, id="%s-%s-%s" % (store, "one_down" if is_host_down else "all_up", event.__name__))
+    for store, events in EVENTS.items() for is_host_down in (False, True) for event in events])
+def test_a_majority_of_intact_hosts_serves_and_loses_nothing(shared, store, is_host_down, event):
+    if event in (new_mount_namespace, new_mount_namespace_with_everysec):
+        if subprocess.run([*OWN_MOUNTS, "true"], capture_output=True, check=False).returncode != 0:
+            pytest.skip("no mount namespace can be made here")
+    with shared.borrowed(store, is_host_down) as (ring, application):
+        application.watch_for(RECOVERY, DOUBT)
+        absent = ring.leader_first()[1:2] if is_host_down else []
+        ring.crash(*absent)
+        application.check()
+
+        event(ring, application)
+        application.check()
+
+        for node in absent:
+            ring.start(node)
+        ring.wait_healthy()
+        application.check()
+        ring.wait_stored(application.values)
+
+
+def test_a_ring_whose_servers_all_restart_without_keys_becomes_healthy(tmp_path):
+    with TrialRing(tmp_path, engine_in_turn(0), "redis") as ring:
+        leader = ring.start_all().leader()
+        assert [ring.ask(leader, "RPUSH", "jobs", "last"), ring.ask(leader, "LPOP", "jobs")] == [1, b"last"]
+        ring.wait_equal()
+        for node in ring.nodes:
+            node.store.process.terminate()
+        for node in ring.nodes:
+            ring.start_store(node)
+        assert ring.insist(leader, "LLEN", "jobs") == 0
+        ring.wait_healthy()
+
+        ring.shut_down(*ring.nodes)
+        ring.start_all()
+        assert ring.insist(leader, "RPUSH", "jobs", "next") == 1
+        assert ring.wait_equal() == {"jobs": ([b"next"], -1)}
+        assert not ring.logged(RECOVERY)
