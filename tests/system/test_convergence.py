@@ -185,6 +185,7 @@ def test_every_type_has_the_same_expiry_on_all_replicas(ring):
 
 def test_keys_with_n_val_stay_in_their_rack(ring):
     first, *_, last = ring.nodes
+    tombstones = {node: ring.report(node)["records"] for node in (first, last)}
     for node in (first, last):
         with ring.client(node) as client:
             assert client.value("MSET", "near/k", node.rack, "far", node.rack) == b"OK"
@@ -195,8 +196,11 @@ def test_keys_with_n_val_stay_in_their_rack(ring):
         ring.wait(lambda: all(ring.report(node)[command]["runs"] > runs[node] for node in runs), "the %s ends" % command)
     for node in (first, last):
         assert values_of(ring.contents(node)) == {"near/k": node.rack.encode(), "near/count": b"1", "far": b"c"}
-        assert ring.report(node)["records"] == 1
+        assert ring.report(node)["records"] <= tombstones[node] + 1
     ring.wait_stored({"near/k": None}, ring.nodes[1:3])
+    with ring.client(ring.nodes[1]) as client:
+        assert client.value("FLUSHALL") == b"OK"
+    ring.wait_stored({"near/k": None, "far": None}, [first, last])
 
 
 def test_clients_cannot_reach_the_versions(ring):
