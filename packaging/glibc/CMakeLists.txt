@@ -33,10 +33,12 @@ function(kvferry_glibc_stub name soversion)
 endfunction()
 
 set(thread_functions create detach join once sigmask key_create key_delete getspecific setspecific
+  attr_getstacksize attr_setguardsize attr_setstacksize
   mutex_timedlock mutex_trylock mutexattr_destroy mutexattr_init mutexattr_settype
   rwlock_destroy rwlock_init rwlock_rdlock rwlock_unlock rwlock_wrlock)
 list(TRANSFORM thread_functions REPLACE "(.+)" "pthread_\\1@2.2.5")
-kvferry_glibc_stub(pthread 0 ${thread_functions} __pthread_key_create@2.2.5 pthread_setname_np@2.12)
+kvferry_glibc_stub(pthread 0 ${thread_functions} __pthread_key_create@2.2.5 pthread_setname_np@2.12
+  pthread_getattr_default_np@2.18 pthread_setattr_default_np@2.18)
 kvferry_glibc_stub(dl 2 dladdr@2.2.5 dlclose@2.2.5 dlerror@2.2.5 dlopen@2.2.5 dlsym@2.2.5)
 kvferry_glibc_stub(rt 1 timer_create@2.3.3 timer_delete@2.3.3 timer_settime@2.3.3)
 

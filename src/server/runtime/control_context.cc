@@ -2,10 +2,15 @@
 
 #include <utility>
 
+#include "core/base/thread_stack.h"
+
 namespace kvferry::runtime {
 
 base::Result<ControlContext> ControlContext::open(const config::ProcessOptions& process,
                                                   const base::TextSink& diagnostics) {
+  if (auto secured = base::secure_thread_stacks(); !secured) {
+    return std::move(secured).error();
+  }
   ControlContext control;
   auto log = base::Log::open(process.log, diagnostics);
   if (!log) {
