@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "core/base/log.h"
+#include "core/base/memory_budget.h"
 #include "core/base/result.h"
 #include "store/durable/job.h"
 #include "store/durable/transaction.h"
@@ -85,6 +86,8 @@ struct DatabaseOptions {
   Policy policy{};
   /// Returns the Unix time in milliseconds, on any thread. If empty, the system's clock is used.
   std::function<std::int64_t()> now_ms{};
+  /// Its limit bounds the memory of scripts. It may be null, and must stay valid until close().
+  const base::MemoryBudget* budget = nullptr;
 };
 
 class Database {

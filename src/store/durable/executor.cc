@@ -63,7 +63,7 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
     : shared_(shared),
       storage_(std::move(storage)),
       overlay_(shared.options.memory_bytes / kMemoryShares * kOverlayShares),
-      workspace_(overlay_, shared.options.item_bytes_max, shared.log),
+      workspace_(overlay_, shared.options.item_bytes_max, shared.log, shared.options.budget),
       committer_(storage_->directory(), shared),
       upkeep_(shared, *storage_),
       backups_(shared) {

@@ -74,12 +74,13 @@ Scratch::Need need_of(const memcache::Request& request) {
 
 }  // namespace
 
-Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log)
+Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log,
+                     const base::MemoryBudget* budget)
     : Keyspace(overlay, item_bytes_max),
       scratch_(*this, item_bytes_max),
       memcached_(scratch_.store(), budget_, {}),
       redis_(scratch_.store(), &memcached_.stats()),
-      shared_scripts_{.cache = redis::ScriptCache(), .log = &log},
+      shared_scripts_{.cache = redis::ScriptCache(), .log = &log, .budget = budget},
       scripts_(shared_scripts_, item_bytes_max),
       redis_parser_(kWholeRedisCommands) {}
 

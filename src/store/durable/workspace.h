@@ -28,9 +28,10 @@ namespace kvferry::durable {
 // NOLINTNEXTLINE(cppcoreguidelines-virtual-class-destructor): the class is final
 class Workspace final : public Keyspace, private call::ReplySink, private script::Storage {
  public:
-  /// `overlay` and `log` must outlive the workspace. Run commands only between begin_job() and
-  /// end_job().
-  Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log);
+  /// `overlay`, `log` and `budget`, which may be null, must outlive the workspace. Run commands
+  /// only between begin_job() and end_job().
+  Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& log,
+            const base::MemoryBudget* budget);
 
   const Policy& policy() const noexcept { return policy_; }
   void set_policy(const Policy& policy) noexcept { policy_ = policy; }

@@ -100,7 +100,7 @@ std::optional<std::string_view> Execution::call(Words words, resp::Version versi
       (command.is_write() && !save_written_keys(command))) {
     return std::nullopt;
   }
-  reply.set_limit(reply_bytes_max_);
+  reply.set_limit(terms_.reply_bytes_max);
   terms_.storage->run(words, reply, reply_);
   if (reply.is_cut()) [[unlikely]] {
     reply_.clear();

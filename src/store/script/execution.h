@@ -32,6 +32,7 @@ class Execution final : public Host {
     Words declared_keys{};
     bool is_read_only = false;
     std::size_t growth_bytes_max = 0;
+    std::size_t reply_bytes_max = 0;          // For each command that the script calls.
     const acl::ScriptRules* rules = nullptr;  // Null allows everything.
     const RingTerms* ring = nullptr;          // Null outside a ring.
     /// Without this, PUBLISH returns 0.
@@ -40,8 +41,7 @@ class Execution final : public Host {
   };
 
   /// `log` may be null, and must otherwise outlive this object.
-  Execution(std::size_t reply_bytes_max, base::Log* log)
-      : reply_bytes_max_(reply_bytes_max), log_(log) {}
+  explicit Execution(base::Log* log) : log_(log) {}
   virtual ~Execution() = default;
 
   void begin(const Terms& terms);
@@ -73,7 +73,6 @@ class Execution final : public Host {
   void measure_written_keys();
   void run_pubsub(const redis::Command& command, Words words, resp::ReplyWriter& reply) const;
 
-  const std::size_t reply_bytes_max_;
   base::Log* const log_;
   base::LogThrottle log_throttle_;
   Terms terms_;

@@ -76,6 +76,7 @@ class Interpreter {
   Interpreter& operator=(const Interpreter&) = delete;
   ~Interpreter();
 
+  void set_memory_limit(std::size_t bytes) noexcept { memory_bytes_max_ = bytes; }
   /// These return null if the script has not been compiled, or has been dropped since.
   Program* find(const redis::ScriptDigest& digest);
   Program* find(std::string_view body);
@@ -91,7 +92,7 @@ class Interpreter {
  private:
   struct State;
 
-  const std::size_t memory_bytes_max_;
+  std::size_t memory_bytes_max_;
   std::unique_ptr<State> state_;  // It is null until a script needs it.
 };
 

@@ -38,6 +38,15 @@ constexpr std::size_t memory_bytes_max(std::size_t item_bytes_max) noexcept {
   return std::min(kCeilingBytes, kBaseBytes + (kLargestItems * item_bytes_max));
 }
 
+/// Returns that limit under `memory_limit`, of which a script gets a quarter, like any other reply.
+/// A `process_limit_bytes` of 0 means no limit.
+constexpr std::size_t memory_bytes_max(std::size_t item_bytes_max,
+                                       std::size_t process_limit_bytes) noexcept {
+  constexpr std::size_t kProcessShares = 4;
+  const std::size_t own = memory_bytes_max(item_bytes_max);
+  return process_limit_bytes == 0 ? own : std::min(own, process_limit_bytes / kProcessShares);
+}
+
 /// Returns how much a script may add to such a store. In a cache of `capacity_bytes`, that is too
 /// little to evict most other keys, which undoing the script would not bring back.
 constexpr std::size_t growth_bytes_max(std::size_t item_bytes_max,

@@ -33,8 +33,6 @@ Ending Interpreter::run(const Program& /*program*/, const Invocation& /*invocati
   return Ending::Interrupted;
 }
 
-void Interpreter::tidy() {
-  static_cast<void>(memory_bytes_max_);
-}
+void Interpreter::tidy() {}
 
 }  // namespace kvferry::script

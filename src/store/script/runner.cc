@@ -57,7 +57,7 @@ Runner::Runner(Shared& shared, std::size_t item_bytes_max)
       item_bytes_max_(item_bytes_max),
       memory_bytes_max_(memory_bytes_max(item_bytes_max)),
       interpreter_(memory_bytes_max_),
-      execution_(memory_bytes_max_, shared.log) {}
+      execution_(shared.log) {}
 
 bool Runner::takes(const redis::Command& command) noexcept {
   return is_evaluation(command) || command.id == Id::Script;
@@ -79,6 +79,9 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
     return refuse(error, reply);
   }
   time_limit_ = {};
+  memory_bytes_max_ = memory_bytes_max(
+      item_bytes_max_, shared_.budget == nullptr ? 0 : shared_.budget->limit_bytes());
+  interpreter_.set_memory_limit(memory_bytes_max_);
   has_failed_to_compile_ = false;
   Outcome outcome = Outcome::Answered;
   if (command.key_rule != redis::KeyRule::Script) {
@@ -225,6 +228,7 @@ Runner::Outcome Runner::evaluate(const redis::Command& command, Words words, con
   terms.is_read_only =
       terms.is_read_only || is_read_command || program->writes == Shebang::Writes::Forbidden;
   terms.growth_bytes_max = growth_bytes_max(item_bytes_max_, terms.storage->capacity_bytes());
+  terms.reply_bytes_max = memory_bytes_max_;
   execution_.begin(terms);
   const Invocation invocation{.keys = terms.declared_keys,
                               .arguments = words.subspan(kFirstKeyAt + key_count),

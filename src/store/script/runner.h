@@ -84,7 +84,7 @@ class Runner {
 
   Shared& shared_;
   const std::size_t item_bytes_max_;
-  const std::size_t memory_bytes_max_;
+  std::size_t memory_bytes_max_;  // It follows `memory_limit` at each command.
   Interpreter interpreter_;
   Execution execution_;
   std::map<std::string, std::optional<acl::ScriptRules>, std::less<>> rules_;  // By their text.

@@ -4,13 +4,15 @@
 #pragma once
 
 #include "core/base/log.h"
+#include "core/base/memory_budget.h"
 #include "core/protocol/redis_commands/script_cache.h"
 
 namespace kvferry::script {
 
 struct Shared {
   redis::ScriptCache cache;
-  base::Log* log = nullptr;  // For redis.log(). It may be null.
+  base::Log* log = nullptr;                    // For redis.log(). It may be null.
+  const base::MemoryBudget* budget = nullptr;  // For `memory_limit`. It may be null.
 };
 
 }  // namespace kvferry::script

@@ -96,7 +96,8 @@ base::Result<void> DurableStores::prepare(const Configuration& wanted, bool has_
                                        [&store = store_] {
                                          return store.clock().now_ms() +
                                                 store.items().wall_offset().ahead_ms;
-                                       }},
+                                       },
+                                   .budget = store_.budget()},
           log_);
     } else if (known.memory_bytes != pool.durable.memory_bytes) {
       return base::Error(

@@ -52,7 +52,8 @@ SharedStore::SharedStore(const Setup& setup, std::unique_ptr<flash::Log> flash)
                                 .observer = &eviction_report_,
                                 .flash = flash_.get()}),
       near_stores_(items_.config().item_bytes_max, flash_.get()),
-      exchange_(setup.workers, setup.budget) {}
+      exchange_(setup.workers, setup.budget),
+      scripts_{.cache = redis::ScriptCache(), .log = &log_, .budget = &setup.budget} {}
 
 base::Result<std::unique_ptr<local::SnapshotLock>> SharedStore::prepare(
     const config::StoreOptions& options) const {

@@ -89,6 +89,7 @@ class SharedStore {
   /// Returns null without a flash tier.
   flash::Log* flash() { return flash_.get(); }
   local::StoreClock& clock() { return clock_; }
+  const base::MemoryBudget* budget() const { return scripts_.budget; }
   local::PrefixStats& prefixes() { return prefixes_; }
   local::NearStores& near_stores() { return near_stores_; }
   local::StoreExchange& exchange() { return exchange_; }
@@ -116,7 +117,7 @@ class SharedStore {
   store::Store items_;
   local::NearStores near_stores_;
   local::StoreExchange exchange_;
-  script::Shared scripts_{.cache = redis::ScriptCache(), .log = &log_};
+  script::Shared scripts_;
   route::WriteGenerations writes_;
 };
 

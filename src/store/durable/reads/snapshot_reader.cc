@@ -9,7 +9,7 @@ namespace kvferry::durable {
 
 SnapshotReader::SnapshotReader(Shared& shared)
     : shared_(shared),
-      workspace_(overlay_, shared.options.item_bytes_max, shared.log),
+      workspace_(overlay_, shared.options.item_bytes_max, shared.log, shared.options.budget),
       counted_(shared, workspace_.stats()) {}
 
 ReadResult SnapshotReader::run(Job& job, Reach reach) {

@@ -81,8 +81,6 @@ void append_failure(std::string_view text, const Program& program, const std::st
 }  // namespace
 
 struct Interpreter::State {
-  explicit State(std::size_t memory_bytes_max) : sandbox(memory_bytes_max) {}
-
   Sandbox sandbox;
   std::unordered_map<redis::ScriptDigest, Program, redis::ScriptDigest::Hash> programs;
   /// EVAL finds its program here, which is much faster than computing the digest.
@@ -118,13 +116,13 @@ Program* Interpreter::compile(std::shared_ptr<const std::string> body, TimeLimit
     return nullptr;
   }
   if (state_ == nullptr) {
-    state_ = std::make_unique<State>(memory_bytes_max_);
+    state_ = std::make_unique<State>();
   }
   Sandbox& sandbox = state_->sandbox;
   lua_State* const lua = sandbox.lua();
   int function = LUA_NOREF;
   error = "ERR Error compiling script (new function): ";
-  const std::optional<Ending> limit = sandbox.guard(time_limit, [&] {
+  const std::optional<Ending> limit = sandbox.guard(time_limit, memory_bytes_max_, [&] {
     if (lua_gettop(lua) == 0) {
       prepare_stack(lua);
     }
@@ -157,7 +155,7 @@ Ending Interpreter::run(const Program& program, const Invocation& invocation, Ho
   const std::size_t reply_begin = reply.size();
   sandbox.run = {.host = &host};
   sandbox.error_place.clear();
-  const std::optional<Ending> limit = sandbox.guard(invocation.time_limit, [&] {
+  const std::optional<Ending> limit = sandbox.guard(invocation.time_limit, memory_bytes_max_, [&] {
     set_global_array(sandbox, kKeysNameSlot, invocation.keys);
     set_global_array(sandbox, kArgumentsNameSlot, invocation.arguments);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, program.function);

@@ -31,10 +31,7 @@ Sandbox*& running_sandbox() noexcept {
 
 }  // namespace
 
-Sandbox::Sandbox(std::size_t memory_bytes_max)
-    : random(std::random_device()()),
-      memory_bytes_max_(memory_bytes_max),
-      limit_bytes_(memory_bytes_max) {
+Sandbox::Sandbox() : random(std::random_device()()) {
   lua_ = lua_newstate(&Sandbox::allocate, this);
   KVF_CHECK(lua_ != nullptr);
   // Outside a protected call, only a lack of memory raises an error.
@@ -60,6 +57,7 @@ std::optional<Ending> Sandbox::guard(void (*work)(void*), void* context) {
   KVF_CHECK(!limit_);
   running_sandbox() = this;
   limit_bytes_ = used_bytes_ + memory_bytes_max_;
+  plan_collection();
   began_at_ = checked_at_ = time_on(CLOCK_MONOTONIC_COARSE);
   cpu_time_at_start_.reset();
   adjust_hook(lua_);
@@ -113,7 +111,18 @@ void Sandbox::adjust_hook(lua_State* thread) const noexcept {
 void Sandbox::on_hook(lua_State* thread, lua_Debug* /*event*/) {
   Sandbox& self = current();
   self.check();
+  if (self.used_bytes_ > self.collect_at_bytes_) [[unlikely]] {
+    self.collect_at_bytes_ = SIZE_MAX;  // A finalizer can call the hook.
+    lua_gc(thread, LUA_GCCOLLECT, 0);
+    self.plan_collection();
+  }
   self.adjust_hook(thread);
+}
+
+/// Lua 5.1 does not collect when an allocation is refused, and its incremental collector can lag
+/// far behind. The hook therefore collects once half of the remaining room is used.
+void Sandbox::plan_collection() noexcept {
+  collect_at_bytes_ = used_bytes_ + ((limit_bytes_ - used_bytes_) / 2);
 }
 
 /// Counts the change of a block's size, unless it would exceed the limit.

@@ -25,8 +25,7 @@ namespace kvferry::script {
 
 class Sandbox {
  public:
-  /// Each guard() may add `memory_bytes_max` to the memory of the state.
-  explicit Sandbox(std::size_t memory_bytes_max);
+  Sandbox();
   Sandbox(const Sandbox&) = delete;
   Sandbox& operator=(const Sandbox&) = delete;
   ~Sandbox();
@@ -42,9 +41,11 @@ class Sandbox {
   void spoil() noexcept { is_spoiled_ = true; }
 
   /// Runs `work`, which must hold no object with a destructor, and returns the limit that has
-  /// stopped it, if any. Every use of lua() belongs in such a call.
+  /// stopped it, if any. Every use of lua() belongs in such a call. The work may add
+  /// `memory_bytes_max` to the memory of the state.
   template <typename Work>
-  std::optional<Ending> guard(TimeLimit time_limit, Work work) {
+  std::optional<Ending> guard(TimeLimit time_limit, std::size_t memory_bytes_max, Work work) {
+    memory_bytes_max_ = memory_bytes_max;
     time_limit_ = time_limit;
     return guard([](void* context) { (*static_cast<Work*>(context))(); }, &work);
   }
@@ -85,13 +86,15 @@ class Sandbox {
   bool has_reached_limit() noexcept;
   bool is_late(base::Nanos now) noexcept;
   bool may_grow(std::size_t old_bytes, std::size_t bytes) noexcept;
+  void plan_collection() noexcept;
   void adjust_hook(lua_State* thread) const noexcept;
   static void* allocate(void* self, void* block, std::size_t old_bytes, std::size_t bytes);
   static void on_hook(lua_State* thread, lua_Debug* event);
 
-  const std::size_t memory_bytes_max_;
+  std::size_t memory_bytes_max_ = 0;
   std::size_t used_bytes_ = 0;
-  std::size_t limit_bytes_;
+  std::size_t limit_bytes_ = SIZE_MAX;
+  std::size_t collect_at_bytes_ = SIZE_MAX;
   std::size_t large_blocks_ = 0;
   std::unordered_map<void*, std::size_t> outer_blocks_;  // With their sizes.
   bool is_spoiled_ = false;
