@@ -234,3 +234,12 @@ def test_a_server_that_joins_gets_the_functions(kvferry, two, redis_server, redi
         # Somebody has to need it, or ten seconds to pass.
         wait_for(lambda: [client.command("GET", name) for name in NAMES] and direct.value("FCALL", "hi", 0) == b"hello", 15,
                  "the first has it again")
+
+
+@pytest.mark.parametrize("mode", ["buffered", "session"])
+def test_a_script_that_a_transaction_has_sent_is_known_on_every_server(kvferry, two, redis_wire, mode):
+    """ioredis sends the text once for each connection, and does not notice NOSCRIPT inside a transaction."""
+    client = redis_wire(kvferry(config(two, transactions=mode)).port())
+    for number, name in enumerate(NAMES):
+        script = ("EVALSHA", SHA) if number else ("EVAL", BODY)
+        assert [client.value("MULTI"), client.value(*script, 1, name, "v"), client.value("EXEC")] == [b"OK", b"QUEUED", [b"v"]]

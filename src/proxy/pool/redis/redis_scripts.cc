@@ -214,8 +214,7 @@ std::string RedisScripts::spell_out(const Request& request) {
 
 bool RedisScripts::spell_out(const Block& block, SpelledBlock& spelled) {
   const auto uses_cache = [](const QueuedCommand& queued) {
-    const ScriptUse use = script_use(*queued.command);
-    return use != ScriptUse::None && use != ScriptUse::Eval;
+    return script_use(*queued.command) != ScriptUse::None;
   };
   if (std::ranges::none_of(block.commands, uses_cache)) [[likely]] {
     return false;
