@@ -74,7 +74,8 @@ void RedisBroadcast::start(const PoolContext& context, const Kept& kept, Call& p
 void RedisBroadcast::send(Call& parent, const Request& request) {
   const std::vector<RedisBackend*> backends = recipients(kept_, merge_);
   const bool is_urgent = (request.command.flags & redis::kAllowBusy) != 0;
-  primary_count_ = kept_.primaries().size();
+  // Only a pool without spares or replicas can list a server twice, and so have fewer recipients.
+  primary_count_ = std::min(kept_.primaries().size(), backends.size());
   replies_.resize(backends.size());
   failures_.resize(backends.size());
   is_over_.resize(backends.size());

@@ -128,7 +128,7 @@ std::uint64_t RedisScan::next_cursor(std::uint64_t backend_cursor) const {
   } else {
     next.backend_cursor = backend_cursor;
     next.shard += backend_cursor == 0 ? 1 : 0;  // That shard is done.
-    if (tags_ ? backend_cursor == 0 && is_last_shard_ : next.shard >= kept_.primaries().size()) {
+    if (backend_cursor == 0 && is_last_shard_) {
       return 0;
     }
     if (tags_) {

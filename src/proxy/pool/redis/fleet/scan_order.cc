@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <numeric>
 #include <string>
 #include <string_view>
 
@@ -76,16 +75,15 @@ std::uint32_t order_by_names(const PoolSnapshot& snapshot, std::vector<std::uint
 }  // namespace
 
 ScanOrder scan_order(const PoolSnapshot& snapshot) {
-  ScanOrder order{.shards = std::vector<std::uint32_t>(snapshot.shard_count())};
-  std::iota(order.shards.begin(), order.shards.end(), 0U);
+  const std::vector<std::uint32_t> holders = key_holders(snapshot);
+  const auto spares = std::ranges::partition_point(
+      holders, [&](std::uint32_t index) { return index < snapshot.shard_count(); });
+  ScanOrder order{.shards = {holders.begin(), spares}};
   const bool has_slots = snapshot.options.topology.kind == backend::TopologyKind::Cluster &&
                          snapshot.layout != nullptr;
   const std::uint32_t hash = has_slots ? order_by_slots(*snapshot.layout, order.shards)
                                        : order_by_names(snapshot, order.shards);
-  const std::vector<std::uint32_t> holders = key_holders(snapshot);
-  order.shards.insert(order.shards.end(),
-                      holders.begin() + static_cast<std::ptrdiff_t>(snapshot.shard_count()),
-                      holders.end());
+  order.shards.insert(order.shards.end(), spares, holders.end());
   order.fingerprint = fold_fnv(hash) % ScanCursor::kFingerprints;
   return order;
 }

@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <unordered_set>
 #include <vector>
 
 #include "core/call/call.h"
@@ -17,12 +19,17 @@
 namespace kvferry::pool {
 
 /// Returns the indexes of the servers that can hold keys: the primaries, and then the spares that
-/// are not down.
+/// are not down. A server that the pool lists under several names appears once.
 inline std::vector<std::uint32_t> key_holders(const PoolSnapshot& snapshot) {
   std::vector<std::uint32_t> servers;
+  std::unordered_set<std::string> addresses;
   servers.reserve(snapshot.shard_count() + snapshot.spares.size());
   for (std::uint32_t shard = 0; shard < snapshot.shard_count(); ++shard) {
-    servers.push_back(shard);
+    const net::Address& address = snapshot.addresses[shard];
+    if (!snapshot.shards.empty() || !address.is_set() ||
+        addresses.insert(address.to_string()).second) {
+      servers.push_back(shard);
+    }
   }
   for (const std::uint32_t spare : snapshot.spares) {
     if (!snapshot.health[spare]->is_down()) {
