@@ -169,6 +169,7 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W16 | hash too narrow for its distribution, such as `crc32` with `ketama`; one server gets nearly all keys |
 | W17 | `modula` or `jump` with servers from DNS |
 | W18 | `zone` without a read policy that uses it, or a zone or pattern that matches no server |
+| W19 | `redis_db` beside `redis_auth`, where twemproxy ignores it |
 | W21 | quorum in a datacenter with one rack |
 | W22 | hash with which Dynomite's C nodes place keys differently |
 | W23 | unchecked peer certificates, or invalid tracing settings of a ring node |

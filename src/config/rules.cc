@@ -267,6 +267,19 @@ void check_slow_lane(const PoolDraft& pool, Reader& reader) {
   }
 }
 
+/// twemproxy sends no SELECT after AUTH, so the keys that it wrote with this file are in database
+/// 0.
+void check_redis_db(const PoolDraft& pool, Reader& reader) {
+  if (pool.config.dialect == Dialect::Nutcracker && pool.config.is_redis() &&
+      pool.config.redis_auth.is_set() && pool.config.options.redis.db_base != 0) {
+    reader.note(Severity::Warning, key_or_name(pool, "redis_db"), "W19", "redis_db",
+                "twemproxy ignores 'redis_db' beside 'redis_auth' and uses database 0, but kvferry "
+                "obeys it",
+                "remove 'redis_db' to find the keys that twemproxy wrote, or add 'dialect: "
+                "kvferry' to keep it");
+  }
+}
+
 void check_jump(const PoolDraft& pool, Reader& reader) {
   if (pool.config.options.placement.distribution != placement::DistributionKind::Jump) {
     return;
@@ -474,6 +487,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   if (reader.error_count() == pool.errors_before) {
     check_server_entries(pool, reader);
     warn_of_idle_pool_keys(pool, reader);
+    check_redis_db(pool, reader);
     if (options.topology.kind != backend::TopologyKind::Cluster) {
       taken.spread.check(options, key_or_name(pool, "servers"), reader);
     }

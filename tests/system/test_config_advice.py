@@ -104,3 +104,11 @@ def test_the_mistakes_of_a_script_are_named(tmp_path):
     for words in ("is read as the label", "did you mean 'readtimeout'?", "the option 'timeout' has no effect",
                   "there is no field option", "there is no field defualt", "user:* is a prefix and not a pattern"):
         assert words in done.stderr
+
+
+@pytest.mark.parametrize("keys, warns", [("redis_auth: secret, redis_db: 10", True), ("redis_db: 10", False),
+                                         ("redis_auth: secret, redis_db: 0", False),
+                                         ("redis_auth: secret, redis_db: 10, dialect: kvferry", False)])
+def test_a_database_that_twemproxy_ignores_gets_a_warning(keys, warns, tmp_path):
+    done = check(tmp_path, "a: {listen: '127.0.0.1:22121', redis: true, timeout: 400, servers: ['127.0.0.1:6379:1'], %s}\n" % keys)
+    assert done.returncode == 0 and ("twemproxy ignores 'redis_db'" in done.stderr) == warns, done.stderr
