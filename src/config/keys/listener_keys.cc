@@ -53,7 +53,7 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
       .default_text = "that of the pool; auto for protocol: store",
       .doc =
           "Client protocol. `auto`, only for a cache or a durable store, chooses Redis if a client "
-          "begins with `*` or `PING`.",
+          "begins with `*` or a capital letter.",
       .choices = kListenerProtocolWords},
      kField<ListenerDraft, &ListenerOptions::protocol>},
     {{.name = "allow", .type = ValueType::List, .doc = "Additions to the pool's list."},

@@ -24,6 +24,12 @@ constexpr std::string_view kLateRequestLine =
     "SERVER_ERROR kvferry: the rest of the request did not come in time\r\n";
 constexpr std::string_view kNoMemoryLine = "SERVER_ERROR out of memory\r\n";
 
+/// memcached's commands are in lower case. An HTTP request is left to its parser, which refuses it.
+bool is_inline_redis(std::string_view bytes) {
+  return bytes.front() >= 'A' && bytes.front() <= 'Z' &&
+         bytes.substr(0, bytes.find('\n')).find(" HTTP/1.") == std::string_view::npos;
+}
+
 /// Deletes the old item after a set that was too large, so that no outdated value is served. Other
 /// commands leave the item alone.
 void forget_replaced_item(const memcache::ParseFailure& failure,
@@ -101,12 +107,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
     return 0;
   }
   if (wire_ == Wire::Unknown) [[unlikely]] {
-    // redis-benchmark and health checks begin with an inline PING, which memcached does not have.
-    constexpr std::string_view kInlinePing = "PING";
-    if (bytes.size() < kInlinePing.size() && kInlinePing.starts_with(bytes)) {
-      return 0;
-    }
-    if (!begin_wire(bytes.starts_with(kInlinePing) ? '*' : bytes.front())) {
+    if (!begin_wire(is_inline_redis(bytes) ? '*' : bytes.front())) {
       return bytes.size();
     }
     if (holds_ != 0 || phase_ != Phase::Open) {
