@@ -92,6 +92,7 @@ struct ListenerOptions {
   // These Redis commands are added to the pool's lists.
   std::vector<std::string> allow{};
   std::vector<std::string> deny{};
+  bool reports_role = false;  // It is a ring node's `primary_listen`.
   Position where;
 
   /// Ignores `where`.

@@ -78,14 +78,20 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   if (is_redis && node.store.is_set()) {
     pool.redis_auth = file.store_password;
   }
-  pool.listeners.push_back(ListenerOptions{.endpoint = {.host = node.listen.host,
-                                                        .port = node.listen.port,
-                                                        .path = node.listen.path,
-                                                        .mode = {}},
-                                           .backlog = node.backlog,
-                                           .max_clients = node.clients_max,
-                                           .tls = file.tls,
-                                           .where = file.where});
+  for (const ring::NodeAddress* const address : {&node.listen, &node.primary_listen}) {
+    if (address == &node.listen || address->is_set()) {
+      pool.listeners.push_back(ListenerOptions{.endpoint = {.host = address->host,
+                                                            .port = address->port,
+                                                            .path = address->path,
+                                                            .mode = {}},
+                                               .backlog = node.backlog,
+                                               .max_clients = node.clients_max,
+                                               .tls = file.tls,
+                                               .allow = file.allow,
+                                               .reports_role = address == &node.primary_listen,
+                                               .where = file.where});
+    }
+  }
   backend::PoolOptions& options = pool.options;
   options.name = node.name;
   options.protocol = is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached;

@@ -8,6 +8,10 @@ from support.ports import free_port
 from support.redis import RedisWire, ReplyError, request, value_of
 
 
+def fields_of(reply) -> dict:
+    return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
+
+
 def reply_or_none(wire: RedisWire, *words):
     """Returns None if the connection ends before the reply."""
     try:
@@ -19,14 +23,17 @@ def reply_or_none(wire: RedisWire, *words):
 
 
 class SentinelRing(FaultyRing, AdministeredRing):
-    def __init__(self, folder, io, **options):
+    def __init__(self, folder, io, has_primary_port=False, **options):
         super().__init__(folder, io, sentinel_name="ring", **options)
         for node in self.nodes:
             node.sentinel_port = free_port()
+            node.named_port = free_port() if has_primary_port else node.client_port  # The port that Sentinel names.
 
     def config(self, node, **more) -> str:
         host = "0.0.0.0" if self.network else "127.0.0.1"
         listeners = {"listen": "%s:%d" % (host, node.client_port), "sentinel_listen": "%s:%d" % (host, node.sentinel_port)}
+        if node.named_port != node.client_port:
+            listeners["primary_listen"] = "%s:%d" % (host, node.named_port)
         return super().config(node, **{**listeners, **more})
 
     def sentinels(self, first=None) -> str:
@@ -37,6 +44,10 @@ class SentinelRing(FaultyRing, AdministeredRing):
     def sentinel(self, node, **options) -> RedisWire:
         with self.inside(node):
             return RedisWire(node.sentinel_port, **{"seconds": 60, **options})
+
+    def named_client(self, node, *login, **options) -> RedisWire:
+        with self.inside(node):
+            return RedisWire(node.named_port, *login, **{"seconds": 60, **options})
 
     def ask_sentinel(self, node, *words):
         """Returns None if the port closes the connection instead."""
@@ -63,7 +74,7 @@ class SentinelRing(FaultyRing, AdministeredRing):
 
     def primary_named_by(self, node):
         address = self.ask_sentinel(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "ring")
-        return address and next(each for each in self.nodes if [each.peer_host.encode(), b"%d" % each.client_port] == address)
+        return address and next(each for each in self.nodes if [each.peer_host.encode(), b"%d" % each.named_port] == address)
 
     def wait_primary(self):
         """Waits until all running nodes name the leader, and returns it."""

@@ -69,6 +69,22 @@ def test_a_node_gets_a_sentinel_port_if_it_can_use_one(words, port):
     assert re.findall(r"sentinel_listen: \S+:(\d+)", contents("ring")["127.0.0.1/kvferry.yml"]) == ([port] if port else [])
 
 
+@pytest.mark.parametrize("words, keys", [([], {"allow", "primary_listen"}), (["--passwords"], {"primary_listen"}),
+                                         (["--store=memcached"], set())])
+def test_a_change_keeps_the_open_commands_and_the_primary_port_as_they_are(words, keys):
+    def found(folder, host):
+        return set(re.findall(r"^  (allow|primary_listen):", contents(folder)[host + "/kvferry.yml"], re.MULTILINE))
+
+    init(*words, *TRIAL_HOSTS)
+    init("--from", "ring", "--out", "next", "127.0.0.4:d:dc1")
+    assert found("ring", "127.0.0.1") == found("next", "127.0.0.4") == keys
+    assert ("app.pw" in contents("next")["127.0.0.4/kvferry.yml"]) == ("--passwords" in words)
+    for file in Path("ring").glob("*/kvferry.yml"):
+        file.write_text(re.sub(r"  (allow|primary_listen):.*\n", "", file.read_text()))
+    init("--from", "ring", "--out", "plain", "127.0.0.4:d:dc1")
+    assert found("plain", "127.0.0.4") == set()
+
+
 def test_tls_for_clients_is_independent_of_tls_between_nodes_and_survives_a_change():
     init("--client-tls", *TRIAL_HOSTS)
     init("--from", "ring", "--out", "next", "127.0.0.4:d:dc1")

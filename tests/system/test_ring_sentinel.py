@@ -1,4 +1,4 @@
-"""The port `sentinel_listen` describes the ring as Redis Sentinel describes a primary without replicas."""
+"""Without `primary_listen`, the port `sentinel_listen` describes the ring as Redis Sentinel describes a primary without replicas."""
 
 import contextlib
 import re
@@ -13,7 +13,7 @@ from support.faulty_ring import cannot_accept, cut_from_one, frozen, upgraded_in
 from support.kvferry import run
 from support.redis import ReplyError, request, value_of
 from support.ring import engine_in_turn
-from support.sentinel_ring import SentinelRing, reply_or_none
+from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
 
 
 @pytest.fixture(name="ring", scope="module")
@@ -21,10 +21,6 @@ def fixture_ring(tmp_path_factory):
     with SentinelRing(tmp_path_factory.mktemp("sentinel"), engine_in_turn(0), kind="embedded-redis") as ring:
         ring.start_all().wait_preferred_leaders().wait_primary()
         yield ring
-
-
-def fields_of(reply) -> dict:
-    return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
 
 
 @pytest.mark.xdist_group("sentinel")
@@ -299,6 +295,10 @@ def test_the_key_tls_covers_both_ports_for_clients(tmp_path):
     ({"client_advertise": "two words"}, 1, "clients cannot connect"),
     ({"sentinel_advertise": "nat:70000"}, 1, "of 'sentinel_advertise'"),
     ({"sentinel_listen": "127.0.0.1:7000", "listen": "127.0.0.1:7000"}, 1, "sentinel_listen"),
+    ({"sentinel_listen": None, "primary_listen": "127.0.0.1:7000"}, 1, "'primary_listen' needs 'sentinel_listen'"),
+    ({"primary_listen": "127.0.0.1:7000", "listen": "127.0.0.1:7000"}, 1, "primary_listen"),
+    ({"primary_advertise": "nat"}, 0, "'primary_advertise' has no effect without 'primary_listen'"),
+    ({"primary_listen": "127.0.0.1:7000", "primary_advertise": "0.0.0.0"}, 1, "of 'primary_advertise'"),
     ({"tls": "{cert: missing.crt, key: missing.key}"}, 1, "missing.crt")])
 def test_a_mistake_in_the_file_is_explained(tmp_path, keys, status, message):
     with SentinelRing(tmp_path, engine_in_turn(0), kind="embedded-redis") as ring:

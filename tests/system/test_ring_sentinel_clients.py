@@ -50,16 +50,17 @@ def wait_for_writes(writers: dict) -> dict:
     return seconds
 
 
-@pytest.mark.parametrize("fault, role", [
-    (killed, "primary"), (frozen, "primary"), (cut_off, "primary"), (cut_off, "follower"),
-    *(pytest.param(*case, marks=pytest.mark.slow)
+@pytest.mark.parametrize("fault, role, has_primary_port", [
+    (killed, "primary", True), (frozen, "primary", True), (cut_off, "primary", True), (cut_off, "follower", True),
+    (killed, "primary", False),
+    *(pytest.param(*case, True, marks=pytest.mark.slow)
       for case in [(killed, "follower"), (frozen, "follower"), (cannot_accept, "primary"), (cannot_accept, "follower"),
                    (unplugged, "primary"), (unplugged, "follower")])])
-def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role):
+def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role, has_primary_port):
     has_network = fault not in (killed, frozen)
     if has_network and (refusal := namespaces.refusal()):
         pytest.skip("no namespaces can be made here (%s)" % refusal)
-    with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)),
+    with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)), has_primary_port,
                       has_network=has_network) as ring, contextlib.ExitStack() as ends:
         primary = ring.start_all().wait_preferred_leaders().wait_primary()
         victim = primary if role == "primary" else ring.others(primary)[0]
@@ -119,7 +120,7 @@ def test_predis_reads_writes_and_fails_over_on_a_new_ring(tmp_path, cleanup, opt
 
 @pytest.mark.parametrize("framework", ["sidekiq", "bullmq"])
 def test_a_job_queue_survives_the_loss_of_its_node(tmp_path, framework):
-    with SentinelRing(tmp_path, engine_in_turn(len(framework))) as ring:
+    with SentinelRing(tmp_path, engine_in_turn(len(framework)), has_primary_port=True) as ring:
         ring.start_all().wait_preferred_leaders().wait_primary()
         with JobQueue(framework, tmp_path, "redis://ring", SENTINELS=ring.sentinels()) as queue:
             queue.start_worker()

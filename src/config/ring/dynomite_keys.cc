@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "config/access_reader.h"
 #include "config/field.h"
 #include "config/keys/key_table.h"
 #include "config/keys/observation_keys.h"
@@ -105,11 +106,18 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "tls",
       .type = ValueType::Mapping,
       .hint = "write tls: {cert: FILE, key: FILE}",
-      .doc = "[TLS for clients](#tls-of-a-listener), at `listen` and at `sentinel_listen`."},
+      .doc = "[TLS for clients](#tls-of-a-listener), at `listen`, `primary_listen` and "
+             "`sentinel_listen`."},
      {[](NodeDraft& draft, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Server, reader, draft.file.tls);
       },
       [](const RingNodeFile& file, const Writer& writer) { return write_tls(file.tls, writer); }}},
+    {{.name = "allow",
+      .type = ValueType::List,
+      .hint = "write a list such as [keys, flushall]",
+      .doc = "Administrative Redis commands that all clients may run, written as in a pool."},
+     {parse_field<NodeDraft, read_open_commands, &RingNodeFile::allow>,
+      [](const RingNodeFile& file, const Writer& writer) { return writer.value(file.allow); }}},
     {{.name = "sentinel_listen",
       .type = ValueType::Endpoint,
       .doc =
@@ -121,7 +129,12 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .most = 255,
       .doc = "Name of the primary that those clients ask for; by default the ring's name."},
      kNodeField<&NodeConfig::sentinel_name>},
-    // complete_sentinel() reads the next two keys, whose defaults depend on other keys.
+    {{.name = "primary_listen",
+      .type = ValueType::Endpoint,
+      .doc = "Client address that Sentinel names in place of `listen`. Only the named node calls "
+             "itself a primary there."},
+     kAddressField<&NodeConfig::primary_listen>},
+    // complete_sentinel() reads the next three keys, whose defaults depend on other keys.
     {{.name = "client_advertise",
       .type = ValueType::Text,
       .doc = "Address at which those clients reach `listen` through NAT: `host` or `host:port`."},
@@ -133,6 +146,11 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
              "`client_advertise`."},
      {kNotStored, [](const RingNodeFile& file,
                      const Writer&) { return write_node_address(file.node.sentinel_advertised); }}},
+    {{.name = "primary_advertise",
+      .type = ValueType::Text,
+      .doc = "The same for `primary_listen`."},
+     {kNotStored, [](const RingNodeFile& file,
+                     const Writer&) { return write_node_address(file.node.primary_advertised); }}},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Address for peers. Required if there are any."},

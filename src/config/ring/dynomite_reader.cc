@@ -143,11 +143,12 @@ void check_required(NodeDraft& draft, Reader& reader) {
 
 void check_addresses(const NodeDraft& draft, Reader& reader) {
   const NodeConfig& node = draft.file.node;
-  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 4> listeners = {
+  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 5> listeners = {
       {{"listen", &node.listen},
        {"dyn_listen", &node.peer_listen},
        {"stats_listen", &node.admin_listen},
-       {"sentinel_listen", &node.sentinel_listen}}};
+       {"sentinel_listen", &node.sentinel_listen},
+       {"primary_listen", &node.primary_listen}}};
   std::map<std::string, std::string_view> taken;
   for (const auto& [key, address] : listeners) {
     if (!address->is_set()) {

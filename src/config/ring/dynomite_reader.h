@@ -36,6 +36,7 @@ struct RingNodeFile {
   ring::NodeConfig node{};
   Secret store_password{};
   std::optional<net::TlsOptions> tls{};  // For clients, also at `sentinel_listen`.
+  std::vector<std::string> allow{};      // The administrative commands that every client may run.
   DurableOptions durable{};              // On if the node itself has the database.
   bool logs_json = false;
   TracingOptions tracing{};

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <fmt/format.h>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 
@@ -29,11 +30,12 @@ ring::NodeAddress read_address_for_clients(const NodeDraft& draft, std::string_v
   return address;
 }
 
-void warn_of_idle_sentinel_keys(const NodeDraft& draft, Reader& reader) {
-  for (const std::string_view key : {"sentinel_name", "client_advertise", "sentinel_advertise"}) {
+void warn_of_keys_without(std::string_view needed, std::initializer_list<std::string_view> keys,
+                          const NodeDraft& draft, Reader& reader) {
+  for (const std::string_view key : keys) {
     if (draft.node->find(key) != nullptr) {
       reader.note(Severity::Warning, place_of(draft, key), kIdleCode, key,
-                  fmt::format("'{}' has no effect without 'sentinel_listen'", key));
+                  fmt::format("'{}' has no effect without '{}'", key, needed));
     }
   }
 }
@@ -43,8 +45,19 @@ void warn_of_idle_sentinel_keys(const NodeDraft& draft, Reader& reader) {
 void complete_sentinel(NodeDraft& draft, Reader& reader) {
   constexpr std::string_view kKey = "sentinel_listen";
   ring::NodeConfig& node = draft.file.node;
+  if (!node.primary_listen.is_set()) {
+    warn_of_keys_without("primary_listen", {"primary_advertise"}, draft, reader);
+  } else if (!node.sentinel_listen.is_set()) {
+    reader.fail(place_of(draft, "primary_listen"), "E-missing", "primary_listen",
+                "'primary_listen' needs 'sentinel_listen', which chooses the primary",
+                "add that key, or remove this one");
+  } else {
+    node.primary_advertised =
+        read_address_for_clients(draft, "primary_advertise", node.primary_listen.port, reader);
+  }
   if (!node.sentinel_listen.is_set()) {
-    warn_of_idle_sentinel_keys(draft, reader);
+    warn_of_keys_without(kKey, {"sentinel_name", "client_advertise", "sentinel_advertise"}, draft,
+                         reader);
     return;
   }
   node.client_advertised =
@@ -57,10 +70,9 @@ void complete_sentinel(NodeDraft& draft, Reader& reader) {
                 "remove the key, or use Redis's protocol and turn convergence on");
   } else if (!node.address_for_clients().names_host() ||
              !node.address_for_sentinel_clients().names_host()) {
-    reader.fail(
-        place_of(draft, kKey), "E-addr", kKey,
-        "'sentinel_listen' needs a host and port that it can give to clients",
-        "write this machine's address in listen and sentinel_listen, or in client_advertise");
+    reader.fail(place_of(draft, kKey), "E-addr", kKey,
+                "'sentinel_listen' needs a host and port that it can give to clients",
+                "write this machine's address in the listeners, or in client_advertise");
   }
   if (const std::string& name = node.sentinel_name.empty() ? node.name : node.sentinel_name;
       name.find_first_of(" \t\r\n") != std::string::npos) {

@@ -57,6 +57,14 @@ enum class HelloRefusal : std::uint8_t {
   UnknownCommand,  // Like a server that predates HELLO.
 };
 
+/// The node that a ring's `primary_listen` claims to follow.
+struct ShownPrimary {
+  std::string host = "?";
+  std::uint16_t port = 0;  // It is 0 while no node is named.
+
+  friend bool operator==(const ShownPrimary&, const ShownPrimary&) = default;
+};
+
 struct RespOptions {
   /// A client whose first byte is '*' is served as a Redis client.
   bool is_served = false;
@@ -97,6 +105,10 @@ struct RespOptions {
   bool is_ring = false;
   /// The listener serves the store of this process's ring node directly, without replication.
   bool bypasses_ring = false;
+  /// The listener is a ring's `primary_listen`, whose role Service::set_role() changes.
+  bool reports_role = false;
+  /// If this is set, the listener calls itself a replica, although it accepts writes.
+  std::optional<ShownPrimary> replica_of{};
   /// `pool` is a durable store.
   bool is_durable = false;
   /// It is set for a ring with convergence over Redis servers: their number for database 0.

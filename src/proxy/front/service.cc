@@ -110,8 +110,17 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
   if (options.max_age != options_.max_age) {
     ages_from_ = context_.loop.now();
   }
+  const bool keeps_role = options.resp.reports_role && options_.resp.reports_role;
+  auto replica_of = keeps_role ? options_.resp.replica_of : options.resp.replica_of;
   options_ = options;
+  options_.resp.replica_of = std::move(replica_of);
   target_ = &target;
+}
+
+void Service::set_role(const std::optional<ShownPrimary>& replica_of) {
+  if (std::exchange(options_.resp.replica_of, replica_of).has_value() != replica_of.has_value()) {
+    for_each_session([](Session& session) { session.abort("role changed"); });
+  }
 }
 
 void Service::release(Session& session) {

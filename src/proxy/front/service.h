@@ -224,6 +224,9 @@ class Service final : public net::AcceptHandler {
   /// Sends `line` to each new client and closes its connection, until a call with an empty line. A
   /// client with TLS gets no handshake, and so no line.
   void set_refusal(std::string line) { refusal_ = std::move(line); }
+  /// Sets RespOptions::replica_of. A change between primary and replica closes all connections,
+  /// because clients ask for the role only when they connect.
+  void set_role(const std::optional<ShownPrimary>& replica_of);
   bool is_drained() const { return live_ == 0; }
   bool is_draining() const { return is_draining_; }
   /// Closes clients that have exceeded the idle timeout or the maximum age, and frees spare memory.

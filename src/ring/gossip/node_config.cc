@@ -35,10 +35,16 @@ std::map<std::string, BucketRule> key_rules_of(const NodeConfig& node) {
   return rules;
 }
 
-/// A listener on all interfaces is reachable at the host of `known`.
-NodeAddress without_wildcard(NodeAddress listener, const NodeAddress& known) {
-  if (listener.path.empty() && !listener.names_host()) {
-    listener.host = known.host;
+/// Returns where clients reach `listener`. One on all interfaces has the host that peers use.
+NodeAddress address_from_outside(const NodeConfig& node, NodeAddress listener,
+                                 const NodeAddress& advertised) {
+  if (advertised.is_set()) {
+    return advertised;
+  }
+  if (listener.path.empty() && node.client_advertised.is_set()) {
+    listener.host = node.client_advertised.host;
+  } else if (listener.path.empty() && !listener.names_host()) {
+    listener.host = node.peer_address().host;
   }
   return listener;
 }
@@ -50,17 +56,12 @@ std::string NodeAddress::to_string() const {
 }
 
 NodeAddress NodeConfig::address_for_clients() const {
-  return client_advertised.is_set() ? client_advertised : without_wildcard(listen, peer_address());
+  return primary_listen.is_set() ? address_from_outside(*this, primary_listen, primary_advertised)
+                                 : address_from_outside(*this, listen, client_advertised);
 }
 
 NodeAddress NodeConfig::address_for_sentinel_clients() const {
-  if (sentinel_advertised.is_set()) {
-    return sentinel_advertised;
-  }
-  if (client_advertised.is_set() && sentinel_listen.path.empty()) {
-    return {.host = client_advertised.host, .port = sentinel_listen.port};
-  }
-  return without_wildcard(sentinel_listen, peer_address());
+  return address_from_outside(*this, sentinel_listen, sentinel_advertised);
 }
 
 std::string NodeConfig::label() const {

@@ -64,8 +64,10 @@ struct NodeConfig {
   NodeAddress admin_listen{};
   NodeAddress sentinel_listen{};  // For clients that speak Sentinel's protocol; optional.
   std::string sentinel_name{};    // If it is empty, those clients ask for `name`.
-  // The addresses that those clients receive in place of `listen` and `sentinel_listen`; optional.
+  NodeAddress primary_listen{};   // Like `listen`, but only one node is a primary there; optional.
+  // The addresses that those clients receive in place of the three listeners; optional.
   NodeAddress client_advertised{};
+  NodeAddress primary_advertised{};
   NodeAddress sentinel_advertised{};
   NodeAddress store{};       // Unset if store_pool names the store.
   std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
@@ -126,8 +128,8 @@ struct NodeConfig {
     return advertised.is_set() ? advertised : peer_listen;
   }
 
-  /// These return where Sentinel's clients reach `listen` and `sentinel_listen`. The result names
-  /// no host if the file gives none.
+  /// These return where Sentinel's clients reach `primary_listen`, or else `listen`, and
+  /// `sentinel_listen`. The result names no host if the file gives none.
   NodeAddress address_for_clients() const;
   NodeAddress address_for_sentinel_clients() const;
 

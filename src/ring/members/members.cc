@@ -415,6 +415,10 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
     Profile& profile = hello.profile.emplace(context_.facts.profile);
     profile.store_held_at = identity_.store_held_at();
     profile.lists_receiver = list().find_present(receiver) != nullptr;
+    if (hello.client_ports.reports_roles) {
+      hello.format = kFlagsHelloFormat;
+      hello.flags = kReportsRolesFlag;
+    }
   }
 }
 

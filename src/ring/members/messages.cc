@@ -9,7 +9,10 @@ namespace {
 
 /// If this is inlined, g++ 12 warns that the empty optionals are not initialized.
 [[gnu::noinline]] bool get_later_fields(Decoder& decoder, Hello& hello) {
-  return decoder.get(hello.trace) && decoder.get(hello.profile);
+  const bool is_sound = decoder.get(hello.trace) && decoder.get(hello.profile) &&
+                        (hello.format < kFlagsHelloFormat || decoder.get(hello.flags));
+  hello.client_ports.reports_roles = (hello.flags.value_or(0) & kReportsRolesFlag) != 0;
+  return is_sound;
 }
 
 }  // namespace

@@ -27,6 +27,9 @@ inline constexpr Stamp kHelloEpoch{.time = std::numeric_limits<std::uint64_t>::m
 /// HelloTrace, and then with its Profile for a receiver that has sent that format too.
 inline constexpr std::uint8_t kHelloFormat = 2;
 inline constexpr std::uint8_t kFirstHelloFormat = 1;
+/// A hello has this format only if it has flags, which follow the profile.
+inline constexpr std::uint8_t kFlagsHelloFormat = 3;
+inline constexpr std::uint8_t kReportsRolesFlag = 1;  // See ClientPorts::reports_roles.
 
 /// What a process is to the ring, by its own knowledge.
 enum class Role : std::uint8_t {
@@ -104,6 +107,7 @@ struct Hello {
   bool admits = false;             // The sender would answer the receiver's Status.
   std::optional<HelloTrace> trace{};
   std::optional<Profile> profile{};
+  std::optional<std::uint8_t> flags{};
 
   RingId ring_id() const noexcept { return list.version.ring_id; }
   std::uint32_t process() const noexcept { return clock.origin; }
@@ -111,7 +115,7 @@ struct Hello {
   bool is_outvoted() const noexcept { return trace && trace->is_outvoted; }
 
   static auto fields(auto& self) {
-    return std::tuple_cat(first_fields(self), std::tie(self.trace, self.profile));
+    return std::tuple_cat(first_fields(self), std::tie(self.trace, self.profile, self.flags));
   }
   /// Returns the fields of format 1.
   static auto first_fields(auto& self) {

@@ -21,6 +21,8 @@ struct HostPort {
 struct ClientPorts {
   HostPort data{};
   HostPort sentinel{};
+  /// `data` is `primary_listen`. A hello has this among its flags, so it is no field here.
+  bool reports_roles = false;
 
   static auto fields(auto& self) { return std::tie(self.data, self.sentinel); }
 };

@@ -87,7 +87,8 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
     const NodeAddress data = config.address_for_clients();
     const NodeAddress sentinel = config.address_for_sentinel_clients();
     settings.client_ports = {.data = {data.host, data.port},
-                             .sentinel = {sentinel.host, sentinel.port}};
+                             .sentinel = {sentinel.host, sentinel.port},
+                             .reports_roles = config.primary_listen.is_set()};
   }
   settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
   settings.purge_delay =

@@ -10,16 +10,6 @@
 #include "server/runtime/worker/worker_listeners.h"
 
 namespace kvferry::runtime {
-namespace {
-
-void set_admission(front::Service& service, const std::string& refusal, bool closes_clients) {
-  service.set_refusal(refusal);
-  if (closes_clients) {
-    service.for_each_session([](front::Session& session) { session.abort("no quorum"); });
-  }
-}
-
-}  // namespace
 
 base::Result<void> SentinelService::prepare(const ring::NodeConfig& node) {
   if (server_ != nullptr || !node.sentinel_listen.is_set()) {
@@ -67,6 +57,7 @@ void SentinelService::review() {
   }
   const ring::Availability availability = setup_.ring.availability(setup_.ring.details(), report);
   const ring::ClientGuide::Admission admission = guide_->review(*report, availability, loop.now());
+  show_role(guide_->view());
   server_->follow(guide_->view());
   apply(admission, availability.why_unready);
   const base::Millis interval = refusal_.empty() ? kSentinelReviewInterval : kRefusalReviewInterval;
@@ -96,11 +87,35 @@ void SentinelService::apply(const ring::ClientGuide::Admission& admission, std::
     log.write(base::LogLevel::Notice, "ring", "this node admits clients again");
   }
   refusal_ = std::move(refusal);
-  const auto update = [closes, line = refusal_,
-                       name = setup_.ring.config()->name](const Worker::Parts& parts) {
+  change_listeners([closes, line = refusal_](front::Service& service) {
+    service.set_refusal(line);
+    if (closes) {
+      service.for_each_session([](front::Session& session) { session.abort("no quorum"); });
+    }
+  });
+}
+
+void SentinelService::show_role(const ring::SentinelView& view) {
+  std::optional<front::ShownPrimary> replica_of;
+  if (!view.primary) {
+    replica_of.emplace();
+  } else if (!view.primary->is_self) {
+    replica_of = {.host = view.primary->ports.data.host, .port = view.primary->ports.data.port};
+  }
+  if (std::exchange(replica_of_, replica_of) != replica_of) {
+    change_listeners([replica_of](front::Service& service) {
+      if (service.options().resp.reports_role) {
+        service.set_role(replica_of);
+      }
+    });
+  }
+}
+
+void SentinelService::change_listeners(const std::function<void(front::Service&)>& change) const {
+  const auto update = [change, name = setup_.ring.config()->name](const Worker::Parts& parts) {
     for (const ServiceSlot& slot : parts.listeners.open()) {
       if (slot.pool == name) {
-        set_admission(*slot.service, line, closes);
+        change(*slot.service);
       }
     }
   };

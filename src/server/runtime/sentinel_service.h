@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -46,6 +48,9 @@ class SentinelService final : private ring::SentinelHost {
  private:
   void review();
   void apply(const ring::ClientGuide::Admission& admission, std::string_view state);
+  void show_role(const ring::SentinelView& view);
+  /// Has each worker pass the node's listeners for clients to `change`.
+  void change_listeners(const std::function<void(front::Service&)>& change) const;
 
   // ring::SentinelHost
   bool admit_client(std::size_t present) override;
@@ -56,6 +61,7 @@ class SentinelService final : private ring::SentinelHost {
   std::unique_ptr<ring::ClientGuide> guide_;
   std::string
       refusal_;  // The line that new clients of `listen` get; empty while they are admitted.
+  std::optional<front::ShownPrimary> replica_of_ = front::ShownPrimary();  // At `primary_listen`.
   std::unique_ptr<ring::SentinelServer> server_;
   net::Timer timer_{net::Timer::Callback::to<&SentinelService::review>(this)};
 };

@@ -179,8 +179,15 @@ void stats(const Sources& sources, std::string& out) {
   figure_line(out, "monitor_lines_dropped", sources.console.monitor_lines_lost.load());
 }
 
-void replication(const Sources& /*sources*/, std::string& out) {
-  figure_line(out, "role", "master");
+void replication(const Sources& sources, std::string& out) {
+  const std::optional<front::ShownPrimary>& primary = sources.asker.replica_of;
+  figure_line(out, "role", primary ? "slave" : "master");
+  if (primary) {
+    figure_line(out, "master_host", primary->host);
+    figure_line(out, "master_port", std::uint64_t{primary->port});
+    figure_line(out, "master_link_status", primary->port == 0 ? "down" : "up");
+  }
+  // Redisson takes the count for its WAIT from here.
   figure_line(out, "connected_slaves", 0);
   figure_line(out, "master_repl_offset", 0);
 }

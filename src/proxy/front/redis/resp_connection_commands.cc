@@ -187,7 +187,7 @@ void RespClient::end_hello(Version version, const std::optional<std::string>& na
   reply.bulk("mode");
   reply.bulk(options().cluster == nullptr ? "standalone" : "cluster");
   reply.bulk("role");
-  reply.bulk("master");
+  reply.bulk(options().replica_of ? "replica" : "master");
   reply.bulk("modules");
   reply.array(0);
 }

@@ -17,6 +17,11 @@ std::ptrdiff_t count_others(const SentinelView& view) {
   return std::ranges::count(view.nodes, false, &SentinelView::Node::is_self);
 }
 
+std::ptrdiff_t count_replicas(const SentinelView& view) {
+  return std::ranges::count_if(
+      view.nodes, [&view](const SentinelView::Node& node) { return view.is_replica(node); });
+}
+
 /// Predis reads these fields by their positions, which are therefore those of Redis.
 InstanceFields instance_fields(const SentinelView::Node& node, const convergence::HostPort& address,
                                std::string_view role) {
@@ -27,14 +32,22 @@ InstanceFields instance_fields(const SentinelView::Node& node, const convergence
           {"flags", fmt::format("{}{}", role, node.is_serving ? "" : ",s_down,disconnected")}};
 }
 
-/// The primary has no replicas here. Every node accepts writes and calls itself a primary, and
-/// clients reject a listed replica that does so.
+InstanceFields replica_fields(const SentinelView::Node& node,
+                              const convergence::HostPort& primary) {
+  InstanceFields fields = instance_fields(node, node.ports.data, "slave");
+  fields.insert(fields.end(), {{"role-reported", "slave"},
+                               {"master-link-status", node.is_serving ? "ok" : "err"},
+                               {"master-host", primary.host},
+                               {"master-port", std::to_string(primary.port)}});
+  return fields;
+}
+
 InstanceFields primary_fields(const SentinelView& view, const SentinelView::Node& node) {
   InstanceFields fields = instance_fields(node, node.ports.data, "master");
   fields.front().second = view.name;
   fields.insert(fields.end(), {{"role-reported", "master"},
                                {"config-epoch", "0"},
-                               {"num-slaves", "0"},
+                               {"num-slaves", std::to_string(count_replicas(view))},
                                {"num-other-sentinels", std::to_string(count_others(view))},
                                {"quorum", std::to_string((view.nodes.size() / 2) + 1)}});
   return fields;
@@ -49,6 +62,8 @@ std::vector<InstanceFields> list_instances(std::string_view verb, const Sentinel
   for (const SentinelView::Node& node : view.nodes) {
     if (verb == "sentinels" && !node.is_self) {
       all.push_back(instance_fields(node, node.ports.sentinel, "sentinel"));
+    } else if (verb == "replicas" && view.primary && view.is_replica(node)) {
+      all.push_back(replica_fields(node, view.primary->ports.data));
     }
   }
   return all;
@@ -141,8 +156,9 @@ std::string sentinel_info(const SentinelView& view) {
       kSentinelVersion, view.own_id, view.primary ? 1 : 0);
   if (view.primary) {
     const convergence::HostPort& address = view.primary->ports.data;
-    text += fmt::format("master0:name={},status=ok,address={}:{},slaves=0,sentinels={}\r\n",
-                        view.name, address.host, address.port, count_others(view) + 1);
+    text +=
+        fmt::format("master0:name={},status=ok,address={}:{},slaves={},sentinels={}\r\n", view.name,
+                    address.host, address.port, count_replicas(view), count_others(view) + 1);
   }
   return text;
 }

@@ -1,6 +1,5 @@
 #include "ring/node/sentinel/sentinel_server.h"
 
-#include <fmt/format.h>
 #include <iterator>
 #include <string>
 #include <utility>
@@ -121,25 +120,9 @@ void SentinelServer::follow(SentinelView view) {
     connections_.clear();  // Subscribers must not wait here for news that will not come.
     return;
   }
-  const convergence::HostPort& primary = view_.primary->ports.data;
-  if (announced_.port == 0) {
-    announced_ = primary;  // No client has been told of an earlier primary.
-  }
-  if (view_.is_provisional) {
-    stand_in_ = primary == announced_ ? stand_in_ : primary;
-    return;
-  }
-  // If the election has confirmed the old primary, the clients of its stand-in must return to it.
-  // No later message would move them off the stand-in if that failed.
-  const std::optional<convergence::HostPort> before =
-      primary == announced_ ? stand_in_ : announced_;
-  announced_ = primary;
-  stand_in_.reset();
-  if (before) {
-    const std::string message = fmt::format("{} {} {} {} {}", view_.name, before->host,
-                                            before->port, primary.host, primary.port);
+  for (const SentinelEvents::Event& event : events_.follow(view_, loop_.now())) {
     connections_.remove_if(
-        [&](Connection& one) { return !one.publish("+switch-master", message); });
+        [&](Connection& one) { return !one.publish(event.channel, event.message); });
   }
 }
 

@@ -10,11 +10,11 @@
 #include <cstdint>
 #include <list>
 #include <memory>
-#include <optional>
 
 #include "core/base/clock.h"
 #include "core/base/result.h"
 #include "core/net/loop.h"
+#include "ring/node/sentinel/sentinel_events.h"
 #include "ring/node/sentinel/sentinel_view.h"
 
 namespace kvferry::ring {
@@ -49,8 +49,7 @@ class SentinelServer final : private net::AcceptHandler {
 
   base::Result<void> listen(const net::Address& address);
   void stop_listening() noexcept { listener_.reset(); }
-  /// Answers by `view` from now on, and publishes +switch-master if it has another primary that
-  /// is not provisional.
+  /// Answers by `view` from now on, and publishes what has changed. Call it several times a second.
   void follow(SentinelView view);
 
  private:
@@ -63,8 +62,7 @@ class SentinelServer final : private net::AcceptHandler {
   SentinelHost& host_;
   net::Loop& loop_;
   SentinelView view_;
-  convergence::HostPort announced_;                // The primary that subscribers know.
-  std::optional<convergence::HostPort> stand_in_;  // Another node that was named since then.
+  SentinelEvents events_;
   std::int64_t last_id_ = 0;
   std::list<Connection> connections_;  // The one that has been idle longest is first.
   std::unique_ptr<net::Listener> listener_;

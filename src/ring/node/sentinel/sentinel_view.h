@@ -27,6 +27,11 @@ struct SentinelView {
   /// The primary only stands in until an election ends, so it is named but not published.
   bool is_provisional = false;
   bool has_quorum_for_all_keys = false;
+
+  /// A node without `primary_listen` calls itself a primary, and clients reject such a replica.
+  bool is_replica(const Node& node) const {
+    return node.ports.reports_roles && primary && node.id != primary->id;
+  }
 };
 
 }  // namespace kvferry::ring

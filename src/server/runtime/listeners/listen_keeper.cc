@@ -183,6 +183,10 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.parser.close_on_long_line = is_store;
   set_protocol(model, pool, listener, options);
   options.resp.limits = limits_of(pool, listener);
+  options.resp.reports_role = listener.reports_role;
+  if (listener.reports_role) {
+    options.resp.replica_of.emplace();  // A node is no primary until it is named.
+  }
   options.resp.handshake_timeout = pool.redis_clients.handshake_timeout;
   options.resp.speaks_version_three = pool.redis_clients.has_version_three;
   options.resp.hello_refusal = static_cast<front::HelloRefusal>(pool.redis_clients.hello_reject);

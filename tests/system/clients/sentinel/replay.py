@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import os
+import select
 import socket
 import sys
 import threading
@@ -298,19 +299,20 @@ class Rueidis(Library):
 
 
 class StackExchange(Library):
-    """Connects to the primary and all listed replicas, and writes to the first that calls itself a primary. It replaces these
-    nodes only by a primary that is not among them."""
+    """Keeps a connection to every node that it was ever told about, and takes turns among those that called themselves a
+    primary when it connected."""
 
     seconds = 1 if HAS_TIMEOUTS else 5
     SENTINEL_HANDSHAKE = ["HELLO 3", "SENTINEL MASTERS", "INFO replication", "INFO server", "PING"]
     handshake = ["HELLO 3", "?CLIENT SETNAME replay", *SETINFO, "?CLIENT ID", "?CONFIG GET replica-read-only",
                  "?CONFIG GET databases", "?SENTINEL MASTERS", "INFO replication", "INFO server", "?CLUSTER NODES",
                  "?GET __Booksleeve_TieBreak", "ECHO tracer"]
-    nodes = ()
 
     def __init__(self):
+        self.nodes = set()
+        self.links = {}
+        self.turns = itertools.count()
         self.refresh()
-        checked_primary(self.connect())
         repeat_in_thread(self.listen)
 
     def open_sentinel(self, sentinel) -> Link:
@@ -325,25 +327,37 @@ class StackExchange(Library):
         return [address_of(link.call(ASK_ADDRESS)), *map(address_in, link.call("SENTINEL REPLICAS ring"))]
 
     def refresh(self):
-        nodes = first_success(self.describe, SENTINELS)
-        if nodes[0] not in self.nodes:
-            self.nodes = nodes
-            self.move(nodes[0])
+        for address in first_success(self.describe, SENTINELS):
+            if address not in self.nodes:
+                self.nodes.add(address)
+                repeat_in_thread(self.keep, address)
 
     def listen(self):
         for _ in first_success(self.open_sentinel, SENTINELS).switches("SUBSCRIBE +switch-master +sentinel"):
             self.refresh()
 
-    def open_primary(self, address) -> Link:
+    def keep(self, address):
+        """Holds one connection to the node until that ends."""
         link = self.open(address)
-        if "role:master" not in link.replies["INFO replication"]:
-            raise Refusal("the node is not a primary")
         link.socket.settimeout(4 * self.seconds)  # A connection counts as dead after four timeouts.
-        return link
+        watcher = select.poll()
+        watcher.register(link.socket, select.POLLRDHUP)
+        self.links[address] = link
+        watcher.poll()
+        del self.links[address]
 
-    def connect(self) -> Link:
-        self.refresh()
-        return first_success(self.open_primary, self.nodes)
+    def write(self, command: str):
+        primaries = [pair for pair in self.links.copy().items() if "role:master" in pair[1].replies["INFO replication"]]
+        if not primaries:
+            self.refresh()
+            raise Refusal("no node is a primary")
+        address, link = primaries[next(self.turns) % len(primaries)]
+        try:
+            link.call(command)
+        except OSError:
+            link.close()
+            raise
+        print("used", *address)
 
 
 class RedisRs(Library):

@@ -44,6 +44,16 @@ TEST(Hello, OnlyALaterFormatMayAppendFields) {
   EXPECT_EQ(problem_of(encode(hello) + "x"), "");
 }
 
+TEST(Hello, TheFlagsSayThatThePortReportsRoles) {
+  Hello hello = sound_hello();
+  hello.profile.emplace();
+  hello.trace.emplace();
+  EXPECT_FALSE(parse_hello(encode(hello)).value().client_ports.reports_roles);
+  hello.format = kFlagsHelloFormat;
+  hello.flags = kReportsRolesFlag;
+  EXPECT_TRUE(parse_hello(encode(hello)).value().client_ports.reports_roles);
+}
+
 TEST(Hello, AProfileHasLimits) {
   Hello hello = sound_hello();
   hello.trace.emplace();

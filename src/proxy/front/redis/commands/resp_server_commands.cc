@@ -49,7 +49,16 @@ void server_time(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyW
   reply.bulk(std::to_string(micros % 1'000'000));
 }
 
-void server_role(const CommandContext& /*context*/, CommandArgs /*args*/, ReplyWriter& reply) {
+void server_role(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (const std::optional<ShownPrimary>& primary = context.options.replica_of) {
+    reply.array(5);
+    reply.bulk("slave");
+    reply.bulk(primary->host);
+    reply.integer(primary->port);
+    reply.bulk(primary->port == 0 ? "connect" : "connected");
+    reply.integer(0);
+    return;
+  }
   reply.array(3);
   reply.bulk("master");
   reply.integer(0);

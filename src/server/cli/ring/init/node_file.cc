@@ -40,7 +40,7 @@ class NodeFileText {
 
   std::string text() const {
     return "ring:\n" + identity() + seeds() + replication() + store() + tls() + client_tls() +
-           "kvferry:\n" + process() + access() +
+           open_commands() + "kvferry:\n" + process() + access() +
            (setup_.store == SetupStore::Memory ? "memory:\n  protocol: store\n" : "");
   }
 
@@ -113,8 +113,14 @@ class NodeFileText {
     if (!port) {
       return {};
     }
-    return setting_line("sentinel_listen", public_listener(*port),
-                        "for clients that are set up for Sentinel");
+    std::string lines = setting_line("sentinel_listen", public_listener(*port),
+                                     "for clients that are set up for Sentinel");
+    if (setup_.has_primary_port && setup_.is_free_port(*port + 1)) {
+      lines +=
+          setting_line("primary_listen", public_listener(static_cast<std::uint16_t>(*port + 1)),
+                       "to which Sentinel sends them");
+    }
+    return lines;
   }
 
   std::string client_tls() const {
@@ -124,6 +130,13 @@ class NodeFileText {
     return fmt::format("  tls: {{cert: {}, key: {}}}\n",
                        config::yaml_scalar(config_directory_ + "/node.crt").text,
                        config::yaml_scalar(config_directory_ + "/node.key").text);
+  }
+
+  /// Frameworks clear their caches with these, and any client can scan and delete all keys anyway.
+  std::string open_commands() const {
+    const bool is_open =
+        setup_.allows_flush && !setup_.has_passwords && setup_.store != SetupStore::Memcached;
+    return is_open ? "  allow: [flushall, flushdb, keys]\n" : "";
   }
 
   std::string process() const {

@@ -191,6 +191,8 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),
+                  .has_primary_port = node.primary_listen.is_set(),
+                  .allows_flush = !files.nodes.front().allow.empty(),
                   .has_admin_token = mentions("/admin.pw")};
   // The token alone proves nothing, because a ring without passwords gets one when its admin port
   // is opened. Any sign of logins beside it counts, so that no new node is left open to clients.

@@ -41,7 +41,10 @@ struct RingSetup {
   std::map<std::string, std::string> kept_directories{};  // Of a trial's earlier nodes, by host.
   bool has_tls = false;
   bool has_client_tls = false;
-  bool has_sentinel = true;  // It has no effect with memcached. Release 0.2.0 did not write it.
+  bool has_sentinel = true;      // It has no effect with memcached. Release 0.2.0 did not write it.
+  bool has_primary_port = true;  // It needs the Sentinel port. Release 0.4.0 did not write it.
+  /// Clients without a password may flush and list keys. Release 0.4.0 did not write that.
+  bool allows_flush = true;
   bool has_passwords = false;
   bool has_admin_token = false;  // It matters only without passwords, which include the token.
 

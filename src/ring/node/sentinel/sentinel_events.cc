@@ -1,0 +1,70 @@
+#include "ring/node/sentinel/sentinel_events.h"
+
+#include <fmt/format.h>
+#include <utility>
+
+namespace kvferry::ring {
+
+using convergence::HostPort;
+
+std::optional<HostPort> SentinelEvents::follow_primary(const HostPort& primary,
+                                                       bool is_provisional) {
+  if (announced_.port == 0) {
+    announced_ = primary;  // No client has been told of an earlier primary.
+  }
+  if (is_provisional) {
+    stand_in_ = primary == announced_ ? stand_in_ : primary;
+    return std::nullopt;
+  }
+  // If the election has confirmed the old primary, the clients of its stand-in must return to it.
+  // No later message would move them off the stand-in if that failed.
+  std::optional<HostPort> before = primary == announced_ ? stand_in_ : announced_;
+  announced_ = primary;
+  stand_in_.reset();
+  return before;
+}
+
+std::vector<SentinelEvents::Event> SentinelEvents::follow(const SentinelView& view,
+                                                          base::SteadyTime now) {
+  std::vector<Event> events;
+  if (!view.primary) {
+    return events;
+  }
+  const HostPort& primary = view.primary->ports.data;
+  if (const std::optional<HostPort> before = follow_primary(primary, view.is_provisional)) {
+    events.push_back({"+switch-master", fmt::format("{} {} {} {} {}", view.name, before->host,
+                                                    before->port, primary.host, primary.port)});
+    switched_at_ = now;
+    announcements_ = 0;
+  }
+  // The messages about replicas name the primary, so they too wait for the election's result.
+  if (view.is_provisional) {
+    return events;
+  }
+  const bool announces = announcements_ < kReplicaAnnouncementDelays.size() &&
+                         now - switched_at_ >= kReplicaAnnouncementDelays.at(announcements_);
+  announcements_ += announces ? 1 : 0;
+  const std::set<std::string> down_before = std::exchange(down_, {});
+  for (const SentinelView::Node& node : view.nodes) {
+    if (!view.is_replica(node)) {
+      continue;
+    }
+    const auto publish = [&](std::string_view channel) {
+      events.push_back(
+          {channel, fmt::format("slave {0}:{1} {0} {1} @ {2} {3} {4}", node.ports.data.host,
+                                node.ports.data.port, view.name, primary.host, primary.port)});
+    };
+    if (announces) {
+      publish("+slave");
+    }
+    if (node.is_serving == down_before.contains(node.id)) {
+      publish(node.is_serving ? "-sdown" : "+sdown");
+    }
+    if (!node.is_serving) {
+      down_.insert(node.id);
+    }
+  }
+  return events;
+}
+
+}  // namespace kvferry::ring
