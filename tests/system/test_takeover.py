@@ -202,6 +202,21 @@ def test_tls_subscribed_and_blocked_clients_drain(lineage, redis_server, redis_w
         encrypted.ask(request("PING"), b"+PONG\r\n")
 
 
+def test_clients_that_the_successor_would_mislead_are_closed(lineage, redis_wire):
+    """The first two may rely on their script from now on, and the third believes that it is in another database."""
+    port = free_port()
+    server = lineage(store(port=port))
+    plain, queued, misplaced, careful = (redis_wire(port, **PATIENT) for _ in range(4))
+    assert plain.value("EVAL", "return 1", 0) == 1
+    assert [queued.value(*words) for words in (["MULTI"], ["EVAL", "return 1", 0], ["EXEC"])][-1] == [1]
+    assert isinstance(misplaced.value("SELECT", 99), ReplyError)
+    assert careful.value("EVALSHA", careful.value("SCRIPT", "LOAD", "return 2"), 0) == 2
+    server.upgrade()
+    for client in (plain, queued, misplaced):
+        client.expect_closed()
+    assert careful.value("PING") == b"PONG"
+
+
 def test_a_client_that_stays_behind_gets_no_acknowledgement_for_a_lost_write(lineage, wire, tmp_path):
     authority = Authority(tmp_path)
     plain, secure = free_port(), free_port()

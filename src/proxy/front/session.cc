@@ -339,7 +339,7 @@ Session::Activity Session::activity() const {
     return {};
   }
   const bool awaits_events = is_listening() || is_waiting() || (holds_ & kHub) != 0 ||
-                             (resp_ != nullptr && resp_->is_tracking());
+                             (resp_ != nullptr && resp_->is_tied_to_process());
   return {.is_open = phase_ == Phase::Open,
           .awaits_replies = !queue_.empty() && !(inflight_ == 1 && is_waiting()),
           .is_in_body = is_in_body(),

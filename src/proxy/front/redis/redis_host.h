@@ -94,6 +94,8 @@ class RedisHost {
   virtual call::RedisLogins* logins(const RespOptions& /*asker*/) { return nullptr; }
   /// Reports that `client` is closed because it has left too much output unread.
   virtual void on_output_limit(std::string_view /*client*/, std::size_t /*unread_bytes*/) {}
+  /// Writes a warning about a request of `client` to the log.
+  virtual void warn(std::string_view /*client*/, std::string_view /*message*/) {}
   /// Returns the slot of `key` in a Redis Cluster.
   virtual std::uint16_t key_slot(std::string_view key) = 0;
   /// Makes `own` available to scripts until this is called with null.

@@ -36,6 +36,7 @@
 #include "proxy/front/output_limit.h"
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/redis/pipeline_window.h"
+#include "proxy/front/redis/refusals.h"
 #include "proxy/front/redis/resp_blocking.h"
 #include "proxy/front/redis/resp_connection.h"
 #include "proxy/front/redis/resp_login.h"
@@ -92,6 +93,10 @@ class RespClient final : public RespConnection {
 
   /// Returns true while a transaction, WATCH or CLIENT REPLY SKIP awaits a further command.
   bool is_mid_exchange() const;
+  /// Returns true if the client relies on something that the next process would not know.
+  bool is_tied_to_process() const {
+    return is_tracking() || has_sent_script_ || is_in_wrong_database_ || options().reports_role;
+  }
   void export_state(takeover::ClientState& state) const;
   /// Replaces begin(). Returns false if this process lacks the client's database or user.
   bool import_state(const takeover::ClientState& state);
@@ -152,9 +157,12 @@ class RespClient final : public RespConnection {
   void send_hooked(const redis::Request& request);
   redis::Request request_of(const redis::Command& command, Args args, std::string_view bytes);
   void send(const redis::Request& request);
+  void note_script(const redis::Command& command);
+  void start_timing();
 
   // Permissions: resp_permissions.cc.
   bool may_administer() const;
+  bool is_reserved(const redis::Command& command, Args args) const;
   bool may_run(const redis::Command& command, Args args);
   bool is_slow(const redis::Command& command, Args args) const;
   void take_slow_lane();
@@ -172,6 +180,8 @@ class RespClient final : public RespConnection {
   // Commands that involve several parts: resp_connection_commands.cc.
   void reset(resp::ReplyWriter& reply);
   void select(Args args, resp::ReplyWriter& reply);
+  void on_select_refused(std::string_view database);
+  void warn_once(Refusal refusal);
   void multi(resp::ReplyWriter& reply);
   void exec(Args args, resp::ReplyWriter& reply);
   bool prepare_login();
@@ -213,12 +223,16 @@ class RespClient final : public RespConnection {
   std::uint64_t rules_at_multi_ = 0;  // RespAccess::changes() at MULTI.
   std::uint64_t streamed_left_ = 0;   // Missing bytes of the streamed argument and its line end.
   std::string refusal_;               // The error for the request that is being discarded.
+  base::SteadyTime timed_from_;       // See start_timing().
   Intake intake_ = Intake::Whole;
   Mute mute_ = Mute::Off;
   KeyLookahead lookahead_;
   bool is_last_run_ = false;  // The streamed argument ends the request.
   bool was_put_off_ = false;  // The current request has been dispatched before.
   bool has_pinned_ = false;   // The client has used a command that may need a pin.
+  /// The client has sent EVAL, and may from now on send only the digest, as ioredis does.
+  bool has_sent_script_ = false;
+  bool is_in_wrong_database_ = false;  // Its last SELECT was refused.
 };
 
 }  // namespace kvferry::front

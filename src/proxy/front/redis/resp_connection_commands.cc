@@ -8,7 +8,9 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
+#include "proxy/front/peer.h"
 #include "proxy/front/redis/commands/resp_client_commands.h"
+#include "proxy/front/redis/redis_host.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/redis/resp_subscriber.h"
 #include "proxy/front/redis/tracking/resp_tracking.h"
@@ -82,6 +84,7 @@ void RespClient::reset(ReplyWriter& reply) {
   mute_ = Mute::Off;
   is_silent_ = false;
   set_database(0);
+  is_in_wrong_database_ = false;
   allows_replicas_ = false;
   card_->edit_texts([](ClientCard::Texts& texts) { texts.name.clear(); });
   login_.reset();
@@ -91,10 +94,28 @@ void RespClient::reset(ReplyWriter& reply) {
 void RespClient::select(Args args, ReplyWriter& reply) {
   std::uint32_t database = 0;
   if (const std::string_view error = read_database(args[1], database); !error.empty()) {
+    on_select_refused(args[1]);
     reply.error(error);
   } else if (transaction_ == nullptr || !transaction_->select(args, database)) {
+    is_in_wrong_database_ = false;
     set_database(database);
     reply.simple("OK");
+  }
+}
+
+/// Clients ignore errors during their set-up, and would later flush a database that is not theirs.
+void RespClient::on_select_refused(std::string_view database) {
+  is_in_wrong_database_ = database != std::to_string(database_);
+  if (is_in_wrong_database_) {
+    warn_once(Refusal::Database);
+  }
+}
+
+void RespClient::warn_once(Refusal refusal) {
+  const unsigned bit = 1U << static_cast<unsigned>(refusal);
+  if ((worker().console->logged_refusals.fetch_or(bit) & bit) == 0 &&
+      worker().redis_host != nullptr) {
+    worker().redis_host->warn(peer_text(session_.peer()), warning_about(refusal));
   }
 }
 
@@ -116,6 +137,7 @@ void RespClient::exec(Args args, ReplyWriter& reply) {
     if (tracking_ != nullptr) {
       tracking_->on_exec(call);
     }
+    start_timing();
     transaction_->execute(call, args[0]);
   } else if (is_monitored()) {
     request_log().monitor(redis::command(redis::Id::Exec), args);

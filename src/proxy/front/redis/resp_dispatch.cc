@@ -127,8 +127,8 @@ void RespClient::run_in_transaction(const redis::Request& request) {
                                 .append(" is not allowed inside a transaction"));
     return;
   }
-  if (request.command.key_rule == redis::KeyRule::Script && script_rules_ == nullptr) {
-    script_rules_ = std::make_unique<ScriptRules>();  // EXEC then attaches them.
+  if (request.command.key_rule == redis::KeyRule::Script) {
+    note_script(request.command);  // EXEC then attaches the rules.
   }
   has_pinned_ = has_pinned_ || options().transactions.mode == TransactionMode::Session;
   if (transaction_->queue(request) && tracking_ != nullptr) {
@@ -287,7 +287,11 @@ Call& RespClient::make_call_for(const redis::Request& request) {
   Call& call = make_call(request.command.id);
   keep_brief(call, request.bytes);
   if (request.command.key_rule == redis::KeyRule::Script) [[unlikely]] {
+    note_script(request.command);
     attach_script_rules(call);
+  }
+  if (request.command.routing != Routing::SingleKey) [[unlikely]] {
+    start_timing();
   }
   if (tracking_ != nullptr) [[unlikely]] {
     tracking_->on_request(call, request);
@@ -296,6 +300,21 @@ Call& RespClient::make_call_for(const redis::Request& request) {
     sampler->observe(call, request);
   }
   return call;
+}
+
+void RespClient::note_script(const Command& command) {
+  has_sent_script_ = has_sent_script_ || command.id == Id::Eval || command.id == Id::EvalRo;
+  if (script_rules_ == nullptr) {
+    script_rules_ = std::make_unique<ScriptRules>();
+  }
+}
+
+/// The cache answers within the loop's iteration, during which the loop's clock stands still. A
+/// request that can be slow therefore reads the real clock.
+void RespClient::start_timing() {
+  if (!options().has_servers) {
+    timed_from_ = base::SteadyTime::clock::now();
+  }
 }
 
 void RespClient::reject(const Command& command, std::string_view error) {

@@ -59,6 +59,15 @@ bool RespClient::may_administer() const {
                                                                    is_local(session_.peer())));
 }
 
+/// Returns true if the command is only for administrators, and the client is none.
+bool RespClient::is_reserved(const Command& command, Args args) const {
+  const bool is_ours =
+      command.routing == redis::Routing::Local || command.routing == redis::Routing::Session;
+  return command.is_gated && (is_ours || !login_.is_passthrough()) &&
+         (options().limits == nullptr || !options().limits->open.has(command, args)) &&
+         !may_administer();
+}
+
 /// Checks the listener's limits and the user's rules. `args` may be only the first of `arg_count`
 /// arguments.
 Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t arg_count) {
@@ -66,12 +75,7 @@ Denial RespClient::find_denial(const Command& command, Args args, std::uint32_t 
   if (is_always_allowed(command)) {
     return {};
   }
-  const bool is_open = limits != nullptr && limits->open.has(command, args);
-  const bool is_ours =
-      command.routing == redis::Routing::Local || command.routing == redis::Routing::Session;
-  const bool is_gated = command.is_gated && (is_ours || !login_.is_passthrough());
-  if ((limits != nullptr && limits->denied.has(command, args)) ||
-      (is_gated && !is_open && !may_administer())) {
+  if ((limits != nullptr && limits->denied.has(command, args)) || is_reserved(command, args)) {
     return {.kind = Denial::Kind::Command};
   }
   if (login_.is_passthrough()) {
@@ -107,6 +111,12 @@ bool RespClient::may_run(const Command& command, Args args) {
   }
   if (const Denial denial = find_denial(command, args, static_cast<std::uint32_t>(args.size()))) {
     deny(command, args, denial);
+    return false;
+  }
+  if (command.id == redis::Id::Flushdb && is_in_wrong_database_) {
+    reject(command,
+           "ERR kvferry: this connection's SELECT was refused, so FLUSHDB would empty database " +
+               std::to_string(database_) + " instead; select a database that exists");
     return false;
   }
   const CommandLimits* const limits = options().limits.get();
@@ -202,9 +212,6 @@ bool RespClient::may_exec() {
 
 /// Lets the store that runs a script of `call` check the script's commands as find_denial() would.
 void RespClient::attach_script_rules(call::Call& call) {
-  if (script_rules_ == nullptr) {
-    script_rules_ = std::make_unique<ScriptRules>();
-  }
   const RespAccess& access = login_.access();
   if (std::exchange(script_rules_->user_changes, access.changes()) != access.changes()) {
     static const CommandLimits kNoLimits;
@@ -225,7 +232,13 @@ void RespClient::deny(const Command& command, Args args, const Denial& denial) {
                       login_.access().user().name(), is_in_multi());
   }
   std::string error = acl::denial_error(denial.kind, name);
-  if (command.id == redis::Id::Exec) {
+  if (login_.access().user().additions().role == acl::Role::Unset && is_reserved(command, args)) {
+    error +=
+        " (kvferry: it is for administrators; name it in 'allow', or give the user role=admin)";
+  }
+  if (command.id == redis::Id::Select) {
+    on_select_refused(args[1]);
+  } else if (command.id == redis::Id::Exec) {
     transaction().reset();
     error.insert(0, "EXECABORT Transaction discarded because of: ");
   }

@@ -97,6 +97,10 @@ void WorkerRedis::on_output_limit(std::string_view client, std::size_t unread_by
   }
 }
 
+void WorkerRedis::warn(std::string_view client, std::string_view message) {
+  management_.log().write(base::LogLevel::Warning, "front", message, {{"client", client}});
+}
+
 std::uint16_t WorkerRedis::key_slot(std::string_view key) {
   return static_cast<std::uint16_t>(
       placement::hash_key(placement::HashKind::Crc16Slot, placement::hashed_part(key, "{}")));

@@ -51,6 +51,7 @@ class WorkerRedis final : public front::RedisHost {
   call::Target* slow_lane(const front::RespOptions& asker) override;
   call::RedisLogins* logins(const front::RespOptions& asker) override;
   void on_output_limit(std::string_view client, std::size_t unread_bytes) override;
+  void warn(std::string_view client, std::string_view message) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }
   /// Returns the OwnAnswer of the session whose request is being passed to the scripts, or null.
