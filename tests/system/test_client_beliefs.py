@@ -57,7 +57,8 @@ def test_the_log_warns_once_of_each_limit_of_a_store(tmp_path, io, way):
 @pytest.mark.parametrize("is_durable", [False, True])
 def test_a_store_takes_piped_text_commands_but_no_http(kvferry, wire, tmp_path, is_durable):
     port = kvferry(durable_pool(tmp_path / "data") if is_durable else store()).port()
-    subprocess.run(["redis-cli", "-p", str(port), "--pipe"], input=b"SET a 1\r\nSET b 2\r\n", check=True, timeout=PATIENCE_SECONDS)
+    subprocess.run(["redis-cli", "-p", str(port), "--pipe"], input=b"SET a 1\r\nSET b 2\r\n", check=True,
+                   timeout=PATIENCE_SECONDS)
     wire(port).ask(b"get a\r\n", b"VALUE a 0 1\r\n1\r\nEND\r\n")
     wire(port).ask(b"Get b\r\n", b"$1\r\n2\r\n")
     for method in (b"GET", b"POST", b"PUT"):

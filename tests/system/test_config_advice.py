@@ -110,5 +110,5 @@ def test_the_mistakes_of_a_script_are_named(tmp_path):
                                          ("redis_auth: secret, redis_db: 0", False),
                                          ("redis_auth: secret, redis_db: 10, dialect: kvferry", False)])
 def test_a_database_that_twemproxy_ignores_gets_a_warning(keys, warns, tmp_path):
-    done = check(tmp_path, "a: {listen: '127.0.0.1:22121', redis: true, timeout: 400, servers: ['127.0.0.1:6379:1'], %s}\n" % keys)
+    done = check(tmp_path, "a: {listen: '127.0.0.1:22121', redis: true, timeout: 400, servers: ['h:6379:1'], %s}\n" % keys)
     assert done.returncode == 0 and ("twemproxy ignores 'redis_db'" in done.stderr) == warns, done.stderr

@@ -132,7 +132,8 @@ def test_the_port_has_the_users_and_tls_of_listen_and_its_own_address_behind_nat
 
         def addresses():
             with contextlib.suppress(redis.ConnectionError):
-                return {(each["ip"], each["port"]) for each in [sentinel.sentinel_master("ring"), *sentinel.sentinel_slaves("ring")]}
+                nodes = [sentinel.sentinel_master("ring"), *sentinel.sentinel_slaves("ring")]
+                return {(each["ip"], each["port"]) for each in nodes}
             return None
 
         outer = {("127.0.1.1", first.named_port), ("nat", 7002), ("127.0.0.1", third.named_port)}

@@ -1,4 +1,4 @@
-"""Without `primary_listen`, the port `sentinel_listen` describes the ring as Redis Sentinel describes a primary without replicas."""
+"""Without `primary_listen`, the port `sentinel_listen` describes the ring as a primary without replicas."""
 
 import contextlib
 import re

@@ -32,7 +32,8 @@ def test_garbage_does_not_count_as_memory(kvferry, redis_wire, pool):
     """The script makes 135 MB of dead strings. Each loaded script slows Lua's incremental collector further."""
     client = redis_wire(kvferry(pool, "--workers", "1").port(), seconds=PATIENCE_SECONDS)
     pipeline(client, [("SCRIPT", "LOAD", "return redis.call('get', 'user:%d')" % number) for number in range(1500)])
-    assert client.value("EVAL", "local text = '' for i = 1, 300 do text = text .. ARGV[1] end return #text", 0, "x" * 3000) == 900000
+    script = "local text = '' for i = 1, 300 do text = text .. ARGV[1] end return #text"
+    assert client.value("EVAL", script, 0, "x" * 3000) == 900000
 
 
 def expect_a_quarter_of_16_mib(client: RedisWire):
