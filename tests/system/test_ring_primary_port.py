@@ -1,19 +1,23 @@
 """At `primary_listen`, only the node that Sentinel names calls itself a primary, and the others are its replicas."""
 
 import contextlib
+import os
 import re
 import time
+from unittest import mock
 
 import pytest
 import redis
 
 from support.certificates import Authority
 from support.faulty_ring import frozen, killed, upgraded_in_place
+from support.kvferry import program
 from support.redis import value_of
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
 from test_ring_sentinel_clients import start_writer, wait_for_writes
 
+OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 REPLICA_FIELDS = [b"flags", b"role-reported", b"master-link-status", b"master-host", b"master-port"]
 
 
@@ -110,11 +114,14 @@ def test_the_state_of_the_replicas_is_published(ring):
 
 
 def test_a_node_without_the_port_is_no_replica_and_names_the_port_of_others(ring):
-    *_, plain = ring.nodes
+    """With KVFERRY_OLD_BINARY, that node runs the earlier release."""
+    *others, plain = ring.nodes
     plain.named_port = plain.client_port
-    primary = ring.start_all().wait_preferred_leaders().wait_primary()
+    with mock.patch.dict(os.environ, KVFERRY_BINARY=OLD_BINARY or str(program())):
+        ring.start(plain)
+    primary = ring.start_all(others).wait_preferred_leaders().wait_primary()
     replicas = {node.named_port for node in ring.others(primary)} - {plain.client_port}
-    for node in ring.nodes:
+    for node in others if OLD_BINARY else ring.nodes:
         ring.wait(lambda node=node: set(replicas_at(ring, node)) == replicas, "the node lists the members with the port")
 
 
