@@ -147,7 +147,8 @@ class TrialRing(FaultyRing):
     def speak_memcached(self):
         """Makes a durable ring serve memcached's clients. It must not have started."""
         for node in self.nodes:
-            node.file.write_text(re.sub(r"  sentinel_listen: .*", "  data_store: memcache", node.file.read_text()))
+            text = re.sub(r"  (sentinel_listen|primary_listen|allow): .*\n", "", node.file.read_text())
+            node.file.write_text(text.replace("ring:\n", "ring:\n  data_store: memcache\n", 1))
         self.speaks_memcached = True
 
     def start(self, node, prefix=()):

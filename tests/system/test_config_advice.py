@@ -106,6 +106,11 @@ def test_the_mistakes_of_a_script_are_named(tmp_path):
         assert words in done.stderr
 
 
+def test_allow_in_a_ring_for_memcached_clients_says_that_it_has_no_effect(tmp_path):
+    done = check(tmp_path, "ring: {dialect: dynomite, listen: h:1, servers: [h:2:1], data_store: memcache, allow: [keys]}\n")
+    assert done.returncode == 0 and "'allow' has no effect on memcached clients" in done.stderr, done.stderr
+
+
 @pytest.mark.parametrize("keys, warns", [("redis_auth: secret, redis_db: 10", True), ("redis_db: 10", False),
                                          ("redis_auth: secret, redis_db: 0", False),
                                          ("redis_auth: secret, redis_db: 10, dialect: kvferry", False)])

@@ -138,7 +138,7 @@ def test_a_trial_of_two_datacenters_serves_memcached_clients_on_one_machine(read
     with reader.site.hosts[0].entered():
         for file in tmp_path.glob("ring/*/kvferry.yml"):
             if store == "durable":
-                file.write_text(re.sub("sentinel_listen: .*", "data_store: memcache", file.read_text()))
+                file.write_text(re.sub("sentinel_listen: .*\n.*", "data_store: memcache", file.read_text()))
             else:
                 cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "log").kill)
             cleanup.add(Process([program(), "-c", file], file.with_name("log")).kill)

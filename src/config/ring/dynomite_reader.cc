@@ -332,6 +332,10 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_ring(draft, reader);
   check_convergence(draft, reader);
   complete_sentinel(draft, reader);
+  if (!draft.file.allow.empty() && draft.file.node.protocol != ring::StoreProtocol::Redis) {
+    reader.note(Severity::Warning, place_of(draft, "allow"), kIdleCode, "allow",
+                "'allow' has no effect on memcached clients");
+  }
   complete_seed_options(draft, reader);
 }
 

@@ -132,7 +132,8 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
   expect_round_trip(text.replace(text.find(compat), compat.size(), "convergence: on"));
   expect_round_trip(
       "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, sentinel_listen: h:3,\n"
-      "       sentinel_name: main, client_advertise: nat, sentinel_advertise: 'nat:4'}\n");
+      "       sentinel_name: main, client_advertise: nat, sentinel_advertise: 'nat:4',\n"
+      "       primary_listen: h:5, primary_advertise: 'nat:6', allow: [keys]}\n");
 }
 
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
@@ -147,7 +148,7 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 }
 
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
-  // The last nine are written only where they are set, or in a durable node.
+  // Those from `tls` on are written only where they are set, or in a durable node.
   const std::set<std::string_view> others = {"store",
                                              "transport",
                                              "membership",
@@ -161,7 +162,10 @@ TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
                                              "durable_fsync",
                                              "durable_memory",
                                              "client_advertise",
-                                             "sentinel_advertise"};
+                                             "sentinel_advertise",
+                                             "primary_listen",
+                                             "primary_advertise",
+                                             "allow"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {
     const bool is_expected =
