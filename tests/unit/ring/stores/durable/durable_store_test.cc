@@ -195,6 +195,7 @@ TEST(DurableStore, AnOrderlyStopMakesRelaxedWritesSafeButHidesNoEarlierLoss) {
   start_filled(node);
   restart_machine(node, true);
   EXPECT_TRUE(node.opening.is_intact);
+  node.database->set_policy({.fsync = Fsync::Never});
   node.save("state");
   restart_machine(node);
   EXPECT_FALSE(node.opening.is_intact);
@@ -220,6 +221,7 @@ TEST(DurableStore, WithRelaxedFsyncIsIntactOnlyUntilTheMachineRestarts) {
   start_filled(node);
   restart(node);
   EXPECT_TRUE(node.opening.is_intact);
+  node.database->set_policy({.fsync = Fsync::Never});
   node.save("state");
   restart_machine(node);
   EXPECT_FALSE(node.opening.is_intact);
