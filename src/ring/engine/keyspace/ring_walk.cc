@@ -63,7 +63,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     } else if (query_.kind == Kind::Random) {
       plan_.go_to(node_.environment.random() % layout_->ranges().size());
       passes_left_ = plan_.position().first == 0 ? 0 : 1;
-    } else if (needs_every_rack()) {
+    } else if (needs_every_rack() || may_miss_keys()) {
       passes_left_ = static_cast<std::uint32_t>(plan_.range().owners.size()) - 1;
       plan_.begin_in(passes_left_);
     }
@@ -91,6 +91,12 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
                                [](const ring::BucketType& one) { return one.copies_max != 0; });
   }
 
+  /// Unless a local log vouches for one replica, it may lack an acknowledged key, which would then
+  /// survive the flush. So the flush lists each rack that it can reach.
+  bool may_miss_keys() const {
+    return query_.kind == Kind::Flush && (!directory_.is_on() || layout_->datacenters().size() > 1);
+  }
+
   void next_page() {
     deadline_ = node_.environment.now() + (node_.settings.retry_window * kWindowsWithoutPageMax);
     retries_ = 0;
@@ -114,6 +120,12 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
       const bool lacks_protocol = owner.id != node_.self() && !node_.peers.at(owner.id).offers_logs;
       return lacks_protocol || (owner.rack != at.home_rack && needs_every_rack());
     });
+    // Without a log, a replica that cannot list its keys yet may have the only copy of one.
+    const auto is_elsewhere = [&at](const Owner& owner) { return owner.rack != at.home_rack; };
+    if (query_.kind == Kind::Flush && !directory_.is_on() &&
+        !std::ranges::all_of(candidates_, is_elsewhere)) {
+      std::erase_if(candidates_, is_elsewhere);
+    }
     // A store that refuses writes may be too far behind to catch up.
     std::ranges::stable_sort(candidates_, {}, [&](const Owner& owner) {
       return std::tuple(owner.id != at.replica, node_.peers.refuses_writes(owner.id),
