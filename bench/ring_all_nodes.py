@@ -6,6 +6,7 @@ KVFERRY_BINARY names the program. The load comes from redis-benchmark.
 
 import argparse
 import itertools
+import signal
 import subprocess
 import sys
 import tempfile
@@ -24,9 +25,11 @@ LOAD_SECONDS = 2
 def seconds_until_first_write(ring: TrialRing) -> float:
     """Kills all nodes under load. The time counts from their start."""
     load = subprocess.Popen(["redis-benchmark", "-h", ring.nodes[0].peer_host, "-p", str(CLIENT_PORT), "-t", "set", "-l", "-q",
-                             "-r", str(KEYS_PER_REQUEST)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                             "-P", "16", "-r", str(KEYS_PER_REQUEST)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         time.sleep(LOAD_SECONDS)
+        for node in ring.nodes:
+            node.server.process.child.send_signal(signal.SIGSTOP)  # No node may outlive another and complete the writes.
         ring.crash(*ring.nodes)
     finally:
         load.kill()
