@@ -208,7 +208,7 @@ def test_redis_benchmark_runs_on_the_shared_port(serve):
     assert re.findall(r'^"([A-Z_]+)"', done.stdout, re.MULTILINE) == ["PING_INLINE", "PING_MBULK", "SET", "GET"]
 
 
-@pytest.mark.parametrize("rest, reply", [(b"NG\r\n", b"+PONG\r\n"), (b"E\r\n", b"ERROR\r\n")])
+@pytest.mark.parametrize("rest, reply", [(b"NG\r\n", b"+PONG\r\n"), (b"E\r\n", b"-ERR unknown command 'PIE'")])
 def test_a_first_word_that_arrives_in_pieces_selects_the_protocol(kvferry, wire, rest, reply):
     server = kvferry(store())
     client = wire(server.port())

@@ -95,13 +95,14 @@ bool is_inherited(const Endpoint& endpoint) {
 /// Whether this process has inherited a listener for clients, and so replaces the predecessor. The
 /// admin server and the console do not count, because unrelated instances have the same defaults
 /// for them. A ring node also needs the peer port, because the client port of one ring may be the
-/// peer port of another. If its two ports are another node's ports for clients, then its own
-/// Sentinel port tells the two apart.
+/// peer port of another. If its first ports are another node's ports for clients, then its
+/// last one tells the two apart.
 bool inherits_service(const Configuration& own) {
   const auto is_new = [](const auto& address) {
     return address.is_set() && !is_inherited(address);
   };
-  if (own.node && (is_new(own.node->peer_listen) || is_new(own.node->sentinel_listen))) {
+  if (own.node && (is_new(own.node->peer_listen) || is_new(own.node->sentinel_listen) ||
+                   is_new(own.node->primary_listen))) {
     return false;
   }
   const auto inherits_listener = [](const auto& owner) {
