@@ -155,13 +155,10 @@ void Leader::execute_queued() {
     // is blamed if it breaks this store too.
     const bool is_suspect = submission.has_outlasted_leader() && lone_retries_ < kLoneRetriesMax;
     const bool runs_alone = is_suspect || submission.is_flush;
-    if (runs_alone && !journal.work().jobs.empty()) {
+    if ((runs_alone || is_held) && !journal.work().jobs.empty()) {
       break;
     }
     const bool follows_write = assigned_ != context_.hard_state().position.sequence;
-    if (is_held && !journal.work().jobs.empty()) {
-      break;
-    }
     // Watched keys are inspected before the work, so the check would miss a write within it.
     if (follows_write && submission.has_watched_keys &&
         journal.storage().may_write_watched(journal.work(), submission)) {

@@ -262,41 +262,42 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     call.is_hidden = call.quiet != call::Quiet::No;
   }
   window_.on_reply_part(part.bytes.size(), part.is_last);
-  if (part.is_last) {
-    blocking_.on_reply(call);
-    if (tracking_ != nullptr) [[unlikely]] {
-      tracking_->on_reply(call, memcache::is_error(part.code));
+  if (!part.is_last) {
+    return session_.take_reply(call, part);
+  }
+  blocking_.on_reply(call);
+  if (tracking_ != nullptr) [[unlikely]] {
+    tracking_->on_reply(call, memcache::is_error(part.code));
+  }
+  RespCommandStats& counts = stats().resp.of(call.redis_command);
+  base::Nanos taken = loop().now() - call.origin.started;
+  if (taken == base::Nanos(0) && !part.failure) {
+    loop().batcher().note_immediate_reply();
+  }
+  if (timed_from_ >= loop().now() && taken == base::Nanos(0)) [[unlikely]] {
+    taken = base::SteadyTime::clock::now() - std::exchange(timed_from_, {});
+  }
+  // Requests that reach no server fail at once, and would make an outage look like a speed-up.
+  if (!part.failure || part.failure.may_have_run) {
+    counts.latency.record(taken);
+  }
+  if (worker().console->is_late(taken)) [[unlikely]] {
+    request_log().record_forwarded(call, taken);
+  }
+  if (memcache::is_error(part.code)) [[unlikely]] {
+    counts.failed.add(1);
+    stats().forward_errors.add(part.failure ? 1 : 0);
+    stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
+    if (const std::optional<Refusal> refusal = refusal_in(part.bytes)) {
+      warn_once(*refusal);
     }
-    RespCommandStats& counts = stats().resp.of(call.redis_command);
-    base::Nanos taken = loop().now() - call.origin.started;
-    if (taken == base::Nanos(0) && !part.failure) {
-      loop().batcher().note_immediate_reply();
-    }
-    if (timed_from_ >= loop().now() && taken == base::Nanos(0)) [[unlikely]] {
-      taken = base::SteadyTime::clock::now() - std::exchange(timed_from_, {});
-    }
-    // Requests that reach no server fail at once, and would make an outage look like a speed-up.
-    if (!part.failure || part.failure.may_have_run) {
-      counts.latency.record(taken);
-    }
-    if (worker().console->is_late(taken)) [[unlikely]] {
-      request_log().record_forwarded(call, taken);
-    }
-    if (memcache::is_error(part.code)) [[unlikely]] {
-      counts.failed.add(1);
-      stats().forward_errors.add(part.failure ? 1 : 0);
-      stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
-      if (const std::optional<Refusal> refusal = refusal_in(part.bytes)) {
-        warn_once(*refusal);
-      }
-    }
-    if (options().is_ring && part.is_first) {
-      count_lookups(call.redis_command, part.bytes, stats().resp);
-    }
-    stats().replies[static_cast<std::size_t>(part.code)].add(1);
-    if (transaction_ != nullptr) [[unlikely]] {
-      transaction_->on_reply(call, part);
-    }
+  }
+  if (options().is_ring && part.is_first) {
+    count_lookups(call.redis_command, part.bytes, stats().resp);
+  }
+  stats().replies[static_cast<std::size_t>(part.code)].add(1);
+  if (transaction_ != nullptr) [[unlikely]] {
+    transaction_->on_reply(call, part);
   }
   return session_.take_reply(call, part);
 }

@@ -43,7 +43,7 @@ class RingFlush final : public ClientRequest {
       has_all ? start_epoch() : give_up();
     } else if (has_all || choose_way() == FlushWay::Walk) {
       check_flush(node_, members_, operation_.is_flushall,
-                  [this, self = shared_from_this(), has_all](FlushCheck check) {
+                  [this, self = shared_from_this(), has_all](FlushCheck&& check) {
                     databases_ = std::move(check.databases);
                     on_checked(std::move(check.refusal), has_all && check.have_all_answered);
                   });
@@ -189,7 +189,7 @@ class RingFlush final : public ClientRequest {
 }  // namespace
 
 void check_flush(NodeContext& node, std::span<const NodeId> members, bool is_flushall,
-                 base::Callback<void(FlushCheck)> done) {
+                 base::Callback<void(FlushCheck&&)> done) {
   const auto check = std::make_shared<FlushCheck>();
   const auto join = Join::start([check, finish = std::move(done)](bool is_answered) mutable {
     check->have_all_answered = is_answered;

@@ -45,6 +45,6 @@ struct FlushCheck {
 
 /// Asks `members` whether their stores allow a flush.
 void check_flush(NodeContext& node, std::span<const NodeId> members, bool is_flushall,
-                 base::Callback<void(FlushCheck)> done);
+                 base::Callback<void(FlushCheck&&)> done);
 
 }  // namespace kvferry::convergence

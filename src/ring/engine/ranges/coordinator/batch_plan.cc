@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "ring/model/grace.h"
+
 namespace kvferry::convergence {
 namespace {
 
