@@ -8,6 +8,7 @@ import pytest
 from support.durable import PATIENCE_SECONDS, durable_pool, pipeline
 from support.faulty_ring import FaultyRing
 from support.kvferry import store as cache_pool
+from support.process import IS_SANITIZED
 from support.redis import RedisWire, ReplyError
 from support.script_stores import STORES, running_store
 
@@ -28,6 +29,7 @@ def test_the_deepest_recursion_is_an_error_under_any_stack_limit(kvferry, redis_
     assert client.value("PING") == b"PONG"
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="under a sanitizer, the script reaches its time limit first")
 def test_garbage_does_not_count_as_memory(kvferry, redis_wire, pool):
     """The script makes 135 MB of dead strings. Each loaded script slows Lua's incremental collector further."""
     client = redis_wire(kvferry(pool, "--workers", "1").port(), seconds=PATIENCE_SECONDS)
