@@ -6,6 +6,8 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # All of it goes into programs. With -fPIC, which CMake would give to libraries, g++ inlines no public function.
 add_compile_options(-fPIE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 add_link_options(-pie)
+# A large frame touches each page in turn, so it cannot jump over the guard at the end of its thread's stack.
+add_compile_options(-fstack-clash-protection)
 include(CheckSymbolExists)
 check_symbol_exists(__GLIBC__ features.h KVFERRY_HAS_GLIBC)
 if(NOT KVFERRY_HAS_GLIBC)
