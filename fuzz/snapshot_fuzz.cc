@@ -3,7 +3,7 @@
 //
 // Byte 0 chooses the cuts. Byte 1 even: the rest is a file. Odd: the rest is what lies in the
 // blocks of one, cut at the bytes 0xff 0x00; its heads and checksums are made, since no luck finds
-// those.
+// those. If its second bit is set too, the file has version 4.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -39,7 +39,7 @@ class Notes final : public SnapshotHandler {
     writer = std::make_unique<SnapshotWriter>(again, head);
   }
   void on_item(const SnapshotItem& item) override {
-    require(left == 0 && !item.key.empty() && item.key.size() <= kKeyBytesMax);
+    require(left == 0 && writer->head().takes_name_of(item.key.size()));
     require(item.value_bytes <= kSnapshotValueBytesMax);
     left = item.value_bytes;
     writer->add(item);
@@ -93,10 +93,14 @@ void append_block(std::string& file, SnapshotBlock kind, std::uint64_t number,
 }
 
 /// A file whose blocks hold `input`, with an end that counts what an accepting reader counts.
-std::string wrap(std::string_view input) {
-  const SnapshotHeader header = compose_snapshot_header({.last_cas = 9});
+std::string wrap(std::string_view input, bool has_any_name) {
+  const SnapshotHead head{.last_cas = 9, .has_any_name = has_any_name};
+  const SnapshotHeader header = compose_snapshot_header(head);
   std::string file(header.data(), header.size());
   std::uint64_t number = 0;
+  if (has_any_name) {
+    append_block(file, SnapshotBlock::Flash, number++, std::string(kSnapshotFlashBytes, '\0'));
+  }
   std::uint64_t bytes = 0;
   std::string all;
   constexpr std::string_view kCut("\xff\x00", 2);
@@ -112,8 +116,10 @@ std::string wrap(std::string_view input) {
     }
   }
   std::uint64_t items = 0;
-  for (std::size_t at = 0; at + kSnapshotItemHeadBytes <= all.size(); ++items) {
-    at += kSnapshotItemHeadBytes + static_cast<unsigned char>(all[at + 1]) +
+  for (std::size_t at = 0; at + head.item_head_bytes() <= all.size(); ++items) {
+    const std::size_t high =
+        has_any_name ? get_number<std::uint8_t>(&all[at + kSnapshotItemHeadBytes]) : 0;
+    at += head.item_head_bytes() + (high << 8U) + static_cast<unsigned char>(all[at + 1]) +
           get_number<std::uint32_t>(all.data() + at + 4);
   }
   std::string end(kSnapshotEndBytes, '\0');
@@ -124,7 +130,7 @@ std::string wrap(std::string_view input) {
 }
 
 void run(std::uint8_t seed, std::uint8_t form, std::string_view input) {
-  const std::string file = form % 2 == 0 ? std::string(input) : wrap(input);
+  const std::string file = form % 2 == 0 ? std::string(input) : wrap(input, form % 4 == 3);
   const Outcome whole = play(file, 0, false);
   const Outcome cut = play(file, seed, true);
   require(whole.text == cut.text && whole.error == cut.error);

@@ -10,6 +10,7 @@
 #include "config/ring/convergence_rules.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/syntax/variables.h"
+#include "core/base/store_keys.h"
 
 namespace kvferry::config {
 namespace {
@@ -121,8 +122,13 @@ constexpr std::uint64_t kLargeWriteRoomBytes = std::uint64_t{512} << 20;
 /// Returns how many databases the node's clients may select.
 std::uint32_t ring_databases(const NodeConfig& node, const Model& model) {
   const PoolConfig* const store = model.find_pool(node.store_name());
-  if (!node.convergence.is_on || store == nullptr || !store->is_redis() ||
-      store->options.servers.empty()) {
+  if (!node.convergence.is_on || store == nullptr) {
+    return 1;
+  }
+  if (!store->has_servers()) {
+    return base::kStoreDatabases;
+  }
+  if (!store->is_redis() || store->options.servers.empty()) {
     return 1;
   }
   const backend::RedisOptions& redis = store->options.redis;
@@ -145,7 +151,7 @@ void adjust_to_node(const RingNodeFile& file, Model& model) {
     model.process.log.format = base::LogFormat::Json;
   }
   for (PoolConfig& pool : model.pools) {
-    if (pool.is_ring()) {
+    if (pool.is_ring() && pool.is_redis()) {
       pool.options.redis.databases = ring_databases(file.node, model);
     }
     if (pool.name == file.node.store_name()) {

@@ -57,7 +57,8 @@ class SerialClient:
 class SerialWorkload:
     """Runs each SerialClient in a thread. The keys start with `prefix`, and a client pauses for `pause_seconds` on average."""
 
-    def __init__(self, clients, forms=(), seed=1, prefix="", pause_seconds=0.0):
+    def __init__(self, clients, forms=(), seed=1, prefix="", pause_seconds=0.0, database=0):
+        self._database = database
         self.clients = clients
         self.lines = []  # The input of check_history.
         self._unknown_outcomes = 0
@@ -106,11 +107,17 @@ class SerialWorkload:
         """Reads all keys once more through the first client, so that a write that was lost later shows too."""
         reader = SerialClient(self.clients[0].connect, FINAL_READS, "the final reader")
         has_lists = set(LISTS) & set(self.clients[0].commands)
-        with reader.connect() as wire:
+        with self._connect(reader) as wire:
             for generation, read in itertools.product(range(self._generation() + 1), FINAL_READS[:None if has_lists else 1]):
                 assert self._ask(reader, wire, [self._words(read, generation)]), reader.errors
         anomaly = anomaly_of(without_aborts_beside_deletes(self.lines))
         assert not anomaly, anomaly
+
+    @contextlib.contextmanager
+    def _connect(self, client):
+        with client.connect() as wire:
+            assert not self._database or wire.value("SELECT", self._database) == b"OK"
+            yield wire
 
     def _generation(self) -> int:
         return (len(self.lines) + self._unknown_outcomes * UNKNOWN_OUTCOME_WEIGHT) // GENERATION_LENGTH
@@ -170,7 +177,7 @@ class SerialWorkload:
         chance = random.Random(seed)
         while not self._stopping.is_set():
             try:
-                with client.connect() as wire:
+                with self._connect(client) as wire:
                     while not self._stopping.is_set() and self._operate(client, wire, chance):
                         time.sleep(chance.uniform(0, 2 * self._pause_seconds))
             except (OSError, AssertionError):

@@ -76,7 +76,7 @@ def test_all_types_move_into_kvferry_and_out_again(sides, kind):
 
 @pytest.mark.parametrize("kind", ["cache", "durable", slow("durable-redis-ring"), slow("embedded-redis-ring")])
 def test_strings_move_into_a_store_and_out_again_and_all_else_is_named(sides, kind):
-    source, middle, target = sides.server(), sides.start(kind), sides.server()
+    source, middle, target = sides.server("--databases", 17), sides.start(kind), sides.server()
     send(source, *strings(2500), ("SET", "long", "v" * 300_000))
     copy(source, middle)
     copy(middle, target)
@@ -84,8 +84,8 @@ def test_strings_move_into_a_store_and_out_again_and_all_else_is_named(sides, ki
         assert_same(contents(source), contents(side))
     huge = "v" * (34_000_000 if "durable" in kind else 2_000_000)
     for commands, words in [([("SADD", "odd\x1b", "private")], [r"'odd\x1b'", "only strings"]),
-                            ([("SET", "big", huge)], ["'big'"]), ([("SET", "k" * 251, 1)], ["'kkkk"]),
-                            ([("SELECT", 3), ("SET", "a", 1)], ["no database 3"]),
+                            ([("SET", "big", huge)], ["'big'"]), ([("SET", "k" * 4097, 1)], ["'kkkk"]),
+                            ([("SELECT", 16), ("SET", "a", 1)], ["no database 16"]),
                             ([("FUNCTION", "LOAD", LIBRARY)], ["library 'shop'"])]:
         send(source, ("FLUSHALL",), ("SET", "fine", 1), *commands)
         error = copy(source, middle, "--replace", status=1)

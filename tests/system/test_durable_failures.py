@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from support.admin_port import AdminPort
+from support.databases import contents
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline
 from support.kvferry import Kvferry, run
 from support.process import wait_for
@@ -60,7 +61,7 @@ def value_for(writer: int, number: int) -> bytes:
 
 
 class Writer(threading.Thread):
-    """Writes numbered keys in transactions that also count them, until the server dies."""
+    """Writes numbered keys in transactions that also count them, until the server dies. Its index is its database."""
 
     def __init__(self, client, index: int, first: int):
         super().__init__()
@@ -68,6 +69,7 @@ class Writer(threading.Thread):
 
     def run(self):
         try:
+            assert self.client.value("SELECT", self.index) == b"OK"
             while True:
                 numbers = range(self.acknowledged, self.acknowledged + 8)
                 self.client.send(b"".join(
@@ -85,14 +87,16 @@ class Writer(threading.Thread):
 
 def verified_counts(client, acknowledged, verified) -> list:
     """Checks the keys from `verified` on, and that no transaction is there in part."""
-    counts = [int(client.value("GET", "count:%d" % index) or 0) for index in range(WRITERS)]
-    for index, count in enumerate(counts):
-        assert count >= acknowledged[index]
+    counts = []
+    for index in range(WRITERS):
+        assert client.value("SELECT", index) == b"OK"
+        count = int(client.value("GET", "count:%d" % index) or 0)
+        counts.append(count)
+        assert count >= acknowledged[index] and client.value("DBSIZE") == count + (count > 0)
         for first in range(verified[index], count, 500):
             numbers = range(first, min(count, first + 500))
             values = client.value("MGET", *("%d:%d" % (index, each) for each in numbers))
             assert values == [value_for(index, each) for each in numbers]
-    assert client.value("DBSIZE") == sum(counts) + sum(count > 0 for count in counts)
     return counts
 
 
@@ -290,14 +294,16 @@ def tear_manifest(log: Path):
 def test_a_power_failure_loses_only_the_last_unsynchronised_writes(start, tmp_path, damage):
     server = start(durable_fsync="no")
     with connect(server) as client:
-        assert all(client.value("SET", number, "v" * 500) == b"OK" for number in range(100))
+        for number in range(100):
+            assert pipeline(client, [("SELECT", number % 2), ("SET", number, "v" * 500)]) == [b"OK", b"OK"]
     server.process.kill()
     damage(max((tmp_path / "data/data").glob("*.log")))
     server = start()
     with connect(server) as client:
-        count = client.value("DBSIZE")
+        found = contents(client, (0, 1))
+        count = sum(map(len, found.values()))
         assert count >= 10
-        assert client.value("MGET", *range(100)) == [b"v" * 500] * count + [None] * (100 - count)
+        assert found == {database: {b"%d" % number: b"v" * 500 for number in range(database, count, 2)} for database in (0, 1)}
         assert client.value("SET", "after", "v") == b"OK"
     server.wait_log("the end of its log is incomplete")
 
@@ -320,7 +326,7 @@ def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
 @pytest.mark.parametrize("name, content, message", [
     ("00000000.ndb", "", "holds a Noxu database, whose files kvferry cannot read"),
     ("notes.txt", "", "holds other files such as 'notes.txt'"),
-    ("KVFERRY", "kvferry durable store, layout 4\n", "has layout version 4"),
+    ("KVFERRY", "kvferry durable store, layout 5\n", "has layout version 5"),
     ("KVFERRY", "", "its file KVFERRY is damaged")])
 def test_a_foreign_directory_fails_the_start_and_stays_untouched(tmp_path, name, content, message):
     (tmp_path / "data").mkdir()

@@ -33,6 +33,7 @@ WITHOUT_TLS = {"hiredis", "memjs", "node-memcached", "php-memcached", "python-me
 PROXY_WORDS = re.compile(rb"\b(pools?|proxy|backends?)\b", re.IGNORECASE)
 MIB = 1 << 20
 KEY_BYTES_MAX = 250
+STORE_KEY_BYTES_MAX = 4096
 ITEM_HEAD_BYTES = 12
 ITEM_BYTES_MAX = {"cache": MIB, "memory_ring": MIB, "durable": 32 * MIB, "ring": 32 * MIB}
 RING_REQUEST_BYTES_MAX = 1024 * MIB // 6
@@ -187,8 +188,9 @@ def test_a_store_names_its_limits(running):
     limit = ITEM_BYTES_MAX[running.setup.way.name]
     largest = limit - ITEM_HEAD_BYTES - len("large")
     with running.redis() as client:
-        assert client.command("SET", "k" * KEY_BYTES_MAX, "x") == b"+OK\r\n" and client.value("DEL", "k" * KEY_BYTES_MAX) == 1
-        assert client.command("SET", "k" * (KEY_BYTES_MAX + 1), "x") == b"-ERR kvferry: a key has 1 to 250 bytes\r\n"
+        longest = "k" * STORE_KEY_BYTES_MAX
+        assert client.command("SET", longest, "x") == b"+OK\r\n" and client.value("DEL", longest) == 1
+        assert client.command("SET", longest + "k", "x") == b"-ERR kvferry: a key has at most 4096 bytes\r\n"
         expect_limit(client, "large", largest, largest + 1, limit, "item_size_max")
         assert client.value("SETRANGE", "large", largest - 1, "x") == largest
         for words in (("APPEND", "large", "x"), ("SETRANGE", "large", largest, "x"), ("SETBIT", "large", largest * 8, 1),

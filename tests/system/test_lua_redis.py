@@ -239,12 +239,13 @@ def test_session_facts_and_logs(run, wire):
         assert direct.value("SELECT", 3) == b"OK" and direct.value("GET", "k") == b"secret"
 
 
-def test_the_embedded_store_has_one_database(run):
+def test_the_embedded_store_keeps_its_databases_apart(run):
     started = run("function mcp_config_pools() end function mcp_config_routes() mcp.attach('redis:ping', function() return mcp.resp_ok() end) end")
     client = started.client()
     assert client.value("SET", "k", "1") == b"OK"
     assert client.value("SELECT", 1) == b"OK"
-    assert client.command("GET", "k") == b"-ERR kvferry: the embedded store has only database 0\r\n"
+    assert client.value("GET", "k") is None and client.value("SET", "k", "2") == b"OK"
+    assert client.value("SELECT", 0) == b"OK" and client.value("GET", "k") == b"1"
     assert client.command("PING") == b"+OK\r\n"
 
 

@@ -154,7 +154,9 @@ def test_scripts_keep_locks_and_limits_under_faults(tmp_path, kind):
     with FaultyRing(tmp_path, engine_in_turn(SEED), kind=kind, has_network=not refusal, **defaults) as ring:
         ring.start_all()
         connectors = [functools.partial(ring.client, node) for node in ring.nodes * 2]
-        with SerialWorkload(list(map(ring.serial_client, ring.nodes)), STORE_FORMS, seed=SEED, pause_seconds=0.015) as serial:
+        serial, other = (SerialWorkload(list(map(ring.serial_client, ring.nodes)), STORE_FORMS, seed=SEED + database,
+                                        pause_seconds=0.03, database=database) for database in (0, 1))
+        with serial, other:
             with LockWorkload(connectors, SEED) as locks:
                 locks.wait_all_outcomes()
                 while pending or time.monotonic() < end:
@@ -162,7 +164,7 @@ def test_scripts_keep_locks_and_limits_under_faults(tmp_path, kind):
                     seconds = DEFAULT_RING_FAULT_SECONDS * (1 if pending else chance.uniform(0.05, 2))
                     fault = pending.pop() if pending else chance.choice(faults)
                     print("(%.3f) %s: %s for %.1f s" % (time.monotonic(), fault.__name__, name_of(node), seconds), flush=True)
-                    with serial.disturbed():
+                    with serial.disturbed(), other.disturbed():
                         with fault(ring, node):
                             time.sleep(seconds)
                         ring.wait_healthy()
@@ -173,3 +175,4 @@ def test_scripts_keep_locks_and_limits_under_faults(tmp_path, kind):
         print("locks and limits: %d calls, of which %d failed" % (len(locks.calls), len(locks.errors)))
         locks.check()
         serial.check()
+        other.check()

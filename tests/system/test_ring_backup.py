@@ -159,12 +159,13 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
 @pytest.mark.parametrize("kind", ["embedded-redis", "embedded-memcached", "memcached", "durable-redis"])
 def test_what_a_store_of_strings_cannot_hold_is_refused_before_anything_is_written(start, source, kind):
     ring = start(ONE_NODE, kind)
-    misfits = [(("SADD", "odd\x1b", 1), r"'odd\x1b' is not a string"), (("SET", "k" * 251, 1), "too long"),
+    misfits = [(("SADD", "odd\x1b", 1), r"'odd\x1b' is not a string"), (("FUNCTION", "LOAD", LIBRARY), "name=shop"),
                (("SET", "big", "v" * (34_000_000 if kind == "durable-redis" else 2_000_000)), "does not take the key 'big'"),
-               (("COPY", "fine", "far", "DB", 3), "of database 3"), (("FUNCTION", "LOAD", LIBRARY), "name=shop")]
+               (("SET", "k" * (251 if "memcached" in kind else 4097), 1), "too long")]
+    misfits += [(("COPY", "fine", "far", "DB", 3), "of database 3")] * ("memcached" in kind)
     with source.client() as server, ring.strings(ring.nodes[0]) as client:
         for command, words in misfits:
-            assert server.value("FLUSHALL") == server.value("SET", "fine", 1) == b"OK"
+            assert server.value("FLUSHALL") == server.value("FUNCTION", "FLUSH") == server.value("SET", "fine", 1) == b"OK"
             server.value(*command)
             error = fails("restore", ring.nodes[0], "redis://" + source.address)
             assert words in error and "Nothing was restored" in error and client.get("fine") is None

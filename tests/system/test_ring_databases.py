@@ -92,9 +92,8 @@ def test_flushdb_reaches_the_keys_that_only_another_rack_has(tmp_path):
         assert "only in database 0" in str(selecting(client, 1).value("SET", "near/k", 1))
 
 
-@pytest.mark.parametrize("keys", [{"kind": "embedded-redis"}, {"convergence": "off"}], ids=["embedded", "off"])
-def test_other_rings_have_one_database(tmp_path, keys):
-    with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 1}, **keys) as ring:
+def test_a_ring_without_convergence_has_one_database(tmp_path):
+    with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 1}, convergence="off") as ring:
         assert "out of range" in str(ring.client(ring.nodes[0]).value("SELECT", 1))
 
 

@@ -70,6 +70,27 @@ def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, st
         assert not ring.logged(RECOVERY, DOUBT)
 
 
+@pytest.mark.parametrize("store", ["durable", "memory"])
+def test_databases_and_long_keys_are_refused_until_the_last_node_is_upgraded(tmp_path, store):
+    requests = [(1, "SET", "k", "v"), (0, "SET", "k" * 251, "v"), (0, "SET", "", "v"),
+                (0, "EVAL", "return redis.call('SET', ('k'):rep(300), 'v')", 0)]
+
+    def replies_of(node) -> list:
+        with ring.client(node) as client:
+            return [client.value(*words) if client.value("SELECT", database) == b"OK" else "refused"
+                    for database, *words in requests]
+
+    with old_ring(tmp_path, store) as ring:
+        for node in ring.leader_first():
+            assert not [reply for each in ring.nodes for reply in replies_of(each) if reply == b"OK"]
+            assert ring.insist(node, "DBSIZE") == 0
+            with restarted(ring, node):
+                pass
+            ring.wait_healthy()
+        for node in ring.nodes:
+            ring.wait(lambda node=node: replies_of(node) == [b"OK"] * len(requests), "the node accepts all keys")
+
+
 @pytest.mark.parametrize("store", ["durable", "redis"])
 def test_an_upgraded_node_flushes_a_mixed_ring(tmp_path, store):
     with old_ring(tmp_path, store) as ring:

@@ -78,8 +78,8 @@ INTENDED_DIFFERENCES = {
     "other libraries": ("return #cmsgpack.pack(1) + #struct.pack('b', 1)", STORES, "lacks that library"),
     "commands about the server": ("return redis.call('INFO', 'nothing')", STORES, "send it from the client"),
     "bit ranges of missing keys": ("return redis.call('BITCOUNT', 'none', 'x', 1)", STORES, "not an integer"),
-    "lengths of keys": ("return redis.call('SET', '', 1) and redis.call('DEL', '')", STORES, "a key has 1 to 250 bytes"),
-    "numbered databases": ("return redis.call('SELECT', 1)", STORES, "DB index is out of range"),
+    "lengths of keys": ("return redis.call('GET', ('k'):rep(4097))", STORES, "a key has at most 4096 bytes"),
+    "numbered databases": ("return redis.call('SELECT', 1)", RINGS, "cannot leave its database"),
     "flushes": ("return redis.call('FLUSHDB')", RINGS, "cannot flush"),
     "counts of subscribers": ("return redis.call('PUBSUB', 'NUMPAT')", RINGS, "cannot count subscribers"),
 }

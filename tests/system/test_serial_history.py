@@ -1,13 +1,18 @@
 """Concurrent clients on the same keys see a strictly serializable history."""
 
+import contextlib
+import functools
+
 import pytest
 
+from support.durable import pipeline
 from support.faulty_ring import FaultyRing
 from support.kvferry import store
 from support.lock_history import LIMIT, Call, LockWorkload, violations_of
 from support.process import wait_for
 from support.redis import RedisServer, RedisWire
 from support.ring import engine_in_turn
+from support.script_stores import STORES, running_store
 from support.serial_history import ALL_FORMS, LISTS, STORE_FORMS, STRINGS, SerialClient, SerialWorkload, anomaly_of
 
 CLIENTS = 4
@@ -120,6 +125,21 @@ def test_a_store_with_several_workers(kvferry, tmp_path, is_durable):
     durable = "  durable: %s\n  durable_fsync: no\n" % (tmp_path / "data") if is_durable else ""
     port = kvferry(store() + durable + "kvferry:\n  workers: %d\n" % CLIENTS).port()
     assert anomaly_among([lambda: RedisWire(port, seconds=PATIENCE_SECONDS)] * CLIENTS, STRINGS, STORE_FORMS) == ""
+
+
+@pytest.mark.parametrize("way", STORES)
+def test_two_databases_with_the_same_keys_have_separate_histories(tmp_path, io, way):
+    with running_store(way, tmp_path, io) as running, contextlib.ExitStack() as ends:
+        workloads = [ends.enter_context(SerialWorkload(
+            [SerialClient(functools.partial(running.client, number), STRINGS, "client %d" % number) for number in range(3)],
+            STORE_FORMS, seed=database, database=database)) for database in (0, 1)]
+        with running.client() as third:
+            while min(len(workload.lines) for workload in workloads) < OPERATIONS // 2:
+                assert pipeline(third, [("SELECT", 2), ("SET", "{0}s0", 1), ("FLUSHDB",)]) == [b"OK"] * 3
+                assert not workloads[0].errors() + workloads[1].errors()
+        ends.close()
+        for workload in workloads:
+            workload.check()
 
 
 @pytest.mark.parametrize("number, kind", enumerate(["redis", "embedded-redis", "durable-redis"]))

@@ -64,9 +64,7 @@ class NearCopies {
   NearCopies(local::NearStore store, const local::StoreTarget& clock, const NearOptions& options);
 
   /// Returns whether `key` can be cached. Scripts can make requests with any key.
-  static bool can_keep(std::string_view key) noexcept {
-    return !key.empty() && key.size() <= store::kKeyBytesMax;
-  }
+  static bool can_keep(std::string_view key) noexcept { return base::is_short_name(key); }
   std::size_t value_bytes_max() const noexcept { return options_.value_bytes_max; }
 
   /// Returns the entry if it is fresh at `now`. If there is no entry, this reserves the key.

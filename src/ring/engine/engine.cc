@@ -152,7 +152,8 @@ void Engine::run_keyless(Operation operation, OperationHandler done) {
     ++node.context.counters.reads;
     walk_ring(node.context, node.directory, node.dispatcher, operation, std::move(counted));
   } else {
-    coordinate_flush(node.context, {node.directory, node.transport, node.protocol, node.dispatcher},
+    coordinate_flush(node.context,
+                     {node.directory, node.transport, node.protocol, node.dispatcher, node.routes},
                      std::move(operation), std::move(counted));
   }
 }

@@ -117,14 +117,21 @@ bool Leader::needs_round(const Submission& submission) const {
 /// position, and the leader stays there until the coordinator has had time to ask again.
 bool Leader::admit_next() {
   const auto is_late = [this](const Submission& submission) {
-    return submission.is_flush && submission.after != context_.hard_state().position &&
+    const Position& position = context_.hard_state().position;
+    return submission.is_flush &&
+           (submission.after != position ||
+            (!submission.requests.empty() && submission.requests != encode(position))) &&
            context_.tuning.has(Safeguard::FlushAtSeenPosition);
   };
   for (; !queued_.empty() && is_late(queued_.front()); queued_.pop_front()) {
     await(queued_.front(), first_, {});
     awaits_flush_until_ = context_.now + context_.tuning.election_timeout;
   }
-  return !queued_.empty() && (queued_.front().is_flush || context_.now >= awaits_flush_until_);
+  if (!queued_.empty() && queued_.front().is_flush) {
+    queued_.front().requests.clear();
+    return true;
+  }
+  return !queued_.empty() && context_.now >= awaits_flush_until_;
 }
 
 void Leader::execute_queued() {

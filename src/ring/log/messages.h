@@ -161,8 +161,9 @@ struct Submission {
   bool is_compound = false;
   /// The leader's node inspects those before the work, so no write of them precedes it there.
   bool has_watched_keys = false;
-  /// It has no requests, and needs protocol 5. Its one reply is the encoded HardState::flush_time,
-  /// or 0 if the log has grown since `after`. The coordinator must then submit a new one at once.
+  /// It needs protocol 5. Its one reply is the encoded HardState::flush_time, or 0 if the log has
+  /// grown since `after`. The coordinator must then submit a new one at once. `requests` is empty,
+  /// or the encoded Position that the log must have as well.
   bool is_flush = false;
 
   /// Whether the leader of an earlier term may have begun the requests, and has not answered.

@@ -1,53 +1,17 @@
-// The engine's names for the keys of numbered databases.
-//
-// A key of database 0 has its own name. The name of any other key is kDatabaseMark, the database's
-// number (2 bytes, big-endian) and the key. Commands always contain plain keys, and run in the
-// database of the first name that accompanies them. Only the plain key decides the placement.
-//
-// Threads: pure functions.
+// The engine knows each key by its name. A command runs in the database of the first name that
+// accompanies it, and only the plain key decides the placement.
 #pragma once
 
-#include <cstddef>
-#include <cstdint>
-#include <string>
-#include <string_view>
+#include "core/base/key_name.h"
 
 namespace kvferry::convergence {
 
-/// A ring refuses a client's key that begins with these bytes.
-inline constexpr std::string_view kDatabaseMark = "\xfe\xc1kvf\x9d\xf7\xc0\xb3\xff";
-inline constexpr std::size_t kDatabasePrefixBytes = kDatabaseMark.size() + 2;
-inline constexpr std::uint32_t kDatabaseNumberMax = 0xffff;
-
-constexpr bool has_database(std::string_view name) noexcept {
-  return name.size() >= kDatabasePrefixBytes && name.starts_with(kDatabaseMark);
-}
-
-constexpr std::uint32_t database_of(std::string_view name) noexcept {
-  if (!has_database(name)) {
-    return 0;
-  }
-  const std::uint32_t high = static_cast<unsigned char>(name[kDatabaseMark.size()]);
-  return (high << 8U) | static_cast<unsigned char>(name[kDatabaseMark.size() + 1]);
-}
-
-constexpr std::string_view plain_key_of(std::string_view name) noexcept {
-  return has_database(name) ? name.substr(kDatabasePrefixBytes) : name;
-}
-
-inline void append_key_name(std::string& out, std::uint32_t database, std::string_view key) {
-  if (database != 0) {
-    out += kDatabaseMark;
-    out += static_cast<char>(database >> 8U);
-    out += static_cast<char>(database & 0xffU);
-  }
-  out += key;
-}
-
-inline std::string key_name(std::uint32_t database, std::string_view key) {
-  std::string name;
-  append_key_name(name, database, key);
-  return name;
-}
+using base::append_key_name;
+using base::database_of;
+using base::has_database;
+using base::kDatabaseMark;
+using base::kDatabaseNumberMax;
+using base::key_name;
+using base::plain_key_of;
 
 }  // namespace kvferry::convergence

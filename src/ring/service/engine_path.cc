@@ -287,17 +287,7 @@ void EnginePath::compose(const call::Origin& origin, const redis::Request& reque
                          Operation::Kind kind) {
   request_.wants_resp3 = request.version != resp::Version::Two && routing_.has_member_list &&
                          has_own_reply_types(request.command);
-  if (request.database != 0) {
-    names_.clear();
-    for (const std::string_view key : request_.keys) {
-      append_key_name(names_, request.database, key);
-    }
-    std::string_view rest = names_;
-    for (std::string_view& key : request_.keys) {
-      key = rest.substr(0, kDatabasePrefixBytes + key.size());
-      rest.remove_prefix(key.size());
-    }
-  }
+  base::name_keys(request.database, request_.keys, names_);
   if (kind == Operation::Kind::Overwrite) {
     request_.command =
         overwrite_command(request, request.args.size() > 3 ? unix_ms() : 0, command_);

@@ -2,7 +2,8 @@
 // A TableStore keeps a ring node's data in a server, and the versions of its keys in the node's
 // memory.
 //
-// A function that appends to `out` appends one command unless it returns their number.
+// A function that appends to `out` appends one command unless it returns their number. It takes a
+// key by its name, and writes the plain key.
 //
 // Threads: the dialects have no state.
 #pragma once
@@ -40,6 +41,10 @@ struct CommandNotes {
 inline constexpr std::string_view kMalformedCommandError =
     "-ERR kvferry: the command is malformed\r\n";
 
+inline std::string redis_error_line(std::string_view text) {
+  return std::string("-").append(text).append("\r\n");
+}
+
 inline bool reports_full_store(std::string_view reply) noexcept {
   return reply.starts_with("-OOM ") || reply.starts_with("SERVER_ERROR out of memory");
 }
@@ -54,6 +59,8 @@ class Dialect {
   /// Returns a whole error reply.
   virtual std::string_view error_of(Refusal refusal) const = 0;
 
+  /// Makes the next commands to a channel run in `database`. It adds no command.
+  virtual void append_database(std::string& /*out*/, std::uint32_t /*database*/) const {}
   /// Appends the commands that ask for a key's presence and expiry, and with `with_value` its
   /// value.
   virtual std::size_t append_probe(std::string& out, std::string_view key,

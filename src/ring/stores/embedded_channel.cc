@@ -41,7 +41,13 @@ EmbeddedChannel::EmbeddedChannel(net::Loop& loop, call::Target& target)
       redis_parser_(kWholeCommandLimits) {}
 
 void EmbeddedChannel::send(std::string_view commands) {
+  std::uint32_t database = 0;
   while (!commands.empty()) {
+    if (commands.front() == kDatabaseSwitch && commands.size() > 1) {
+      database = static_cast<unsigned char>(commands[1]);
+      commands.remove_prefix(2);
+      continue;
+    }
     if (free_call_ == nullptr) {
       free_call_ = std::make_unique<call::Call>();
     }
@@ -50,8 +56,8 @@ void EmbeddedChannel::send(std::string_view commands) {
     call.origin.started = loop_.now();
     call.origin.is_from_engine = true;
     const std::size_t answered = waiting_.ends.size();
-    const std::size_t size =
-        commands.front() == '*' ? run_redis(commands, call) : run_memcached(commands, call);
+    const std::size_t size = commands.front() == '*' ? run_redis(commands, database, call)
+                                                     : run_memcached(commands, call);
     if (size != 0 && waiting_.ends.size() == answered) {
       unanswered_.push_back(std::move(free_call_));
     }
@@ -59,7 +65,8 @@ void EmbeddedChannel::send(std::string_view commands) {
   }
 }
 
-std::size_t EmbeddedChannel::run_redis(std::string_view commands, call::Call& call) {
+std::size_t EmbeddedChannel::run_redis(std::string_view commands, std::uint32_t database,
+                                       call::Call& call) {
   const resp::RequestParser::Outcome parsed = redis_parser_.parse(commands);
   if (!parsed.is_done() || parsed.value().args.empty()) {
     redis_parser_ = resp::RequestParser(kWholeCommandLimits);
@@ -70,7 +77,8 @@ std::size_t EmbeddedChannel::run_redis(std::string_view commands, call::Call& ca
   target_.send(call, redis::Request{.command = command,
                                     .args = run.args,
                                     .arg_count = run.arg_count,
-                                    .bytes = commands.substr(0, run.size_bytes)});
+                                    .bytes = commands.substr(0, run.size_bytes),
+                                    .database = database});
   return run.size_bytes;
 }
 

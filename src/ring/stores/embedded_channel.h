@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <string>
@@ -28,6 +29,12 @@ class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
   EmbeddedChannel& operator=(const EmbeddedChannel&) = delete;
   virtual ~EmbeddedChannel() { abandon_calls(); }
 
+  /// Makes the Redis commands that follow within one send() run in `database`. It has no reply.
+  static void append_database(std::string& commands, std::uint32_t database) {
+    commands += kDatabaseSwitch;
+    commands += static_cast<char>(database);
+  }
+
   void send(std::string_view commands) override;
   /// Forms a group of the last `count` commands that were sent. `done` receives their replies.
   void expect(std::size_t count, base::Millis extra_time, OnReplies done) override;
@@ -38,6 +45,8 @@ class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
   std::size_t group_count() const noexcept { return group_count_; }
 
  private:
+  static constexpr char kDatabaseSwitch = '@';  // No command begins with it.
+
   struct Group {
     std::size_t reply_end = 0;  // An index of `ends`.
     std::size_t count = 0;      // It includes malformed commands, which have no reply there.
@@ -50,7 +59,7 @@ class EmbeddedChannel final : public StoreChannel, private call::ReplySink {
   };
 
   /// These run the first of `commands`, and return its size, or 0 if it is malformed.
-  std::size_t run_redis(std::string_view commands, call::Call& call);
+  std::size_t run_redis(std::string_view commands, std::uint32_t database, call::Call& call);
   std::size_t run_memcached(std::string_view commands, call::Call& call);
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void take_complete_groups();

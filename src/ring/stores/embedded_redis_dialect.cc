@@ -1,8 +1,9 @@
 #include <algorithm>
 
-#include "core/protocol/memcache/request.h"
+#include "core/base/store_keys.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/dialect.h"
+#include "ring/stores/embedded_channel.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/script_terms.h"
 
@@ -11,20 +12,22 @@ namespace {
 
 class EmbeddedRedisDialect final : public Dialect {
  public:
-  bool can_store(std::string_view key) const override {
-    return !key.empty() && key.size() <= memcache::kKeyBytesMax && !has_database(key);
-  }
+  bool can_store(std::string_view key) const override { return base::is_store_name(key); }
   bool is_error(std::string_view reply) const override { return is_redis_error(reply); }
   std::string_view error_of(Refusal refusal) const override {
+    static const std::string kLongKey = redis_error_line(base::kLongKeyError);
     return refusal == Refusal::BadKey
-               ? "-ERR kvferry: a key has 1 to 250 bytes\r\n"
+               ? std::string_view(kLongKey)
                : "-OOM kvferry: the version table is full; raise version_memory_limit\r\n";
   }
 
+  void append_database(std::string& out, std::uint32_t database) const override {
+    EmbeddedChannel::append_database(out, database);
+  }
   std::size_t append_probe(std::string& out, std::string_view key, bool with_value) const override {
-    append_command(out, {"PEXPIRETIME", key});
+    append_command(out, {"PEXPIRETIME", plain_key_of(key)});
     if (with_value) {
-      append_command(out, {"GET", key});
+      append_command(out, {"GET", plain_key_of(key)});
     }
     return with_value ? 2 : 1;
   }
@@ -39,17 +42,17 @@ class EmbeddedRedisDialect final : public Dialect {
   }
   void append_set(std::string& out, std::string_view key, const Probed& item) const override {
     if (item.expiry == kPersistent) {
-      append_command(out, {"SET", key, item.bytes});
+      append_command(out, {"SET", plain_key_of(key), item.bytes});
     } else {
-      append_command(
-          out, {"SET", key, item.bytes, "PXAT", Decimal(std::max<Expiry>(item.expiry, 1)).text()});
+      append_command(out, {"SET", plain_key_of(key), item.bytes, "PXAT",
+                           Decimal(std::max<Expiry>(item.expiry, 1)).text()});
     }
   }
   void append_delete(std::string& out, std::string_view key) const override {
-    append_command(out, {"DEL", key});
+    append_command(out, {"DEL", plain_key_of(key)});
   }
   void append_expiry(std::string& out, std::string_view key, Expiry expiry) const override {
-    append_expiry_change(out, key, expiry);
+    append_expiry_change(out, plain_key_of(key), expiry);
   }
 
   std::string_view append_client_command(std::string& out, std::string_view command,

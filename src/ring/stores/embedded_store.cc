@@ -1,9 +1,13 @@
 // The store of a node that keeps its data in the embedded store.
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "core/base/number_text.h"
+#include "ring/model/key_name.h"
 #include "ring/stores/embedded_channel.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/items.h"
@@ -29,7 +33,7 @@ class EmbeddedItems final : public Items {
   void begin();
 
   std::string_view run(const StoreCommand& command) override {
-    return target_.run_now(command.words, now_ms_, reply_);
+    return target_.run_now(command.words, command.database, now_ms_, reply_);
   }
   Probed probe(std::string_view key, bool with_value, Expiry expected) override;
   std::optional<TableEntry> find_record(std::string_view key) override { return table_.find(key); }
@@ -135,22 +139,30 @@ class EmbeddedTableStore final : public TableStore {
   }
   void update(const StorePlace& /*place*/, std::size_t /*index*/) override { report(measure_()); }
 
+  /// A cursor is a database, a slash, and the store's cursor.
   void scan(const std::string& cursor, Done<ScanPage> done) override {
-    run({"SCAN", cursor.empty() ? "0" : std::string_view(cursor), "COUNT",
-         Decimal(kScanPageKeys).text()},
-        [finish = std::move(done)](Replies replies) mutable {
-          finish(replies.is_lost ? ScanPage{} : read_scan_reply(replies.next()));
-        });
+    const auto database = static_cast<std::uint32_t>(base::leading_number(cursor));
+    std::string command;
+    EmbeddedChannel::append_database(command, database);
+    append_command(command, {"SCAN", cursor.empty() ? "0" : cursor.substr(cursor.find('/') + 1),
+                             "COUNT", Decimal(kScanPageKeys).text()});
+    send_in_order(command, 1, [this, database, finish = std::move(done)](Replies replies) mutable {
+      finish(replies.is_lost ? ScanPage{} : page_of(database, replies.next()));
+    });
   }
 
   void check_wipe(Done<FlushRefusals> done) override {
-    channel_.expect(0, {}, [finish = std::move(done)](Replies replies) mutable {
-      finish({.outcome = replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Done});
+    channel_.expect(0, {}, [this, finish = std::move(done)](Replies replies) mutable {
+      finish({.outcome = replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Done,
+              .databases = measure_().databases});
     });
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
     ++wipes_outstanding_;
-    run({"FLUSHALL"},
+    std::string command;
+    append_command(command, {"FLUSHALL"});
+    send_in_order(
+        command, 1,
         [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
           on_emptied();
           --wipes_outstanding_;
@@ -172,22 +184,31 @@ class EmbeddedTableStore final : public TableStore {
     return &*items_;
   }
 
-  void run(std::initializer_list<std::string_view> words, StoreChannel::OnReplies done) {
-    std::string command;
-    append_command(command, words);
-    send_in_order(command, 1, std::move(done));
+  ScanPage page_of(std::uint32_t database, std::string_view reply) const {
+    ScanPage page = read_scan_reply(reply);
+    for (std::string& key : page.keys) {
+      key = key_name(database, key);
+    }
+    if (!page.cursor.empty()) {
+      page.cursor = std::to_string(database) + "/" + page.cursor;
+      return page;
+    }
+    const std::vector<std::uint32_t> used = measure_().databases;
+    if (const auto next = std::ranges::upper_bound(used, database); next != used.end()) {
+      page.cursor = std::to_string(*next) + "/0";
+    }
+    return page;
   }
 
   void on_opening_due() {
     std::string commands;
     const std::size_t count = append_unsettled_deletes(commands);
-    append_command(commands, {"DBSIZE"});
     channel_.send(commands);
-    channel_.expect(count + 1, {}, [this](Replies replies) {
+    channel_.expect(count, {}, [this](Replies replies) {
       if (!replies.is_lost) {
         check();
         listener_->on_store_opened(
-            finish_opening(replies.all.back() != ":0\r\n", "embedded", has_flash_));
+            finish_opening(measure_().figures.items != 0, "embedded", has_flash_));
       }
     });
   }

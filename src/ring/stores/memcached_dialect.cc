@@ -4,6 +4,7 @@
 
 #include "core/base/instant.h"
 #include "core/base/line_end.h"
+#include "core/base/store_keys.h"
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/meta_flags.h"
 #include "core/protocol/memcache/number.h"
@@ -113,7 +114,7 @@ class MemcachedDialect final : public Dialect {
   bool can_store(std::string_view key) const override {
     const std::size_t bytes =
         needs_base64(key) ? memcache::encoded_base64_bytes(key.size()) : key.size();
-    return !key.empty() && bytes <= memcache::kKeyBytesMax;
+    return base::is_short_name(key) && bytes <= memcache::kKeyBytesMax;
   }
   bool is_error(std::string_view reply) const override {
     return memcache::is_error(memcache::find_reply_code(first_line_of(reply)));

@@ -17,13 +17,16 @@
 #include <vector>
 
 #include "core/base/check.h"
+#include "core/base/store_keys.h"
 #include "ring/stores/clock_shift.h"
 #include "ring/stores/command_reach.h"
 #include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
+#include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/server_group.h"
+#include "ring/stores/strings/script_terms.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -95,6 +98,10 @@ class PoolStore final : public NodeStore {
   void write(const Write& write, Done<Written> done) override {
     if (!is_open()) {
       fail_later(std::move(done));
+    } else if (needs_short_keys() && !std::ranges::all_of(write.keys, base::is_short_name)) {
+      answer_later(
+          Written{.outcome = StoreOutcome::Rejected, .replies = {std::string(short_keys_reply())}},
+          std::move(done));
     } else if (const auto index = server_of_all(group_->layout(), write.keys)) {
       write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
     } else {
@@ -263,6 +270,11 @@ class PoolStore final : public NodeStore {
   };
 
   bool is_open() const noexcept { return stage_ == Stage::Open; }
+  bool needs_short_keys() const noexcept {
+    const NodeStoreOptions& options = context_.options;
+    return options.is_redis && place_.pool == nullptr && options.scripts != nullptr &&
+           options.scripts->needs_short_keys;
+  }
 
   /// Returns whether the store is open. Otherwise it takes `done`, and fails the operation.
   template <typename Result>

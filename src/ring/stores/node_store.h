@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "core/base/clock.h"
 #include "core/base/log.h"
@@ -30,7 +31,8 @@ class ScriptCatalog;
 
 struct EmbeddedFigures {
   StoreFigures figures{};
-  std::uint64_t flush_mark = 0;  // Changes with every flush.
+  std::uint64_t flush_mark = 0;            // Changes with every flush.
+  std::vector<std::uint32_t> databases{};  // Those above 0 that have keys, in order.
 };
 
 /// Where a node's data is. Exactly one of `pool`, `embedded` and `durable` is set.

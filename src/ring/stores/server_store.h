@@ -17,6 +17,7 @@
 #include <memory>
 #include <string_view>
 
+#include "core/base/store_keys.h"
 #include "proxy/backend/server_session.h"
 #include "ring/stores/channel.h"
 #include "ring/stores/clock_shift.h"
@@ -47,6 +48,10 @@ struct StoreContext {
     return ring_unix_ms() - millis_on<std::chrono::steady_clock>();
   }
 };
+
+inline DatabaseLimits string_store_databases(const StoreContext& context) {
+  return {.count = context.options.is_redis ? base::kStoreDatabases : 1};
+}
 
 inline constexpr std::string_view kStoreLogModule = "convergence";
 

@@ -146,6 +146,7 @@ class TableStore::Pipeline final : public Items {
 
   std::string_view run(const StoreCommand& command) override {
     if (!is_replaying_) {
+      store_.dialect_.append_database(store_.commands_, command.database);
       store_.commands_ += command.text;
       ++count_;
     }

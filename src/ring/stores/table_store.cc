@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/base/store_keys.h"
 #include "ring/stores/strings/script_terms.h"
 #include "ring/stores/values.h"
 
@@ -22,7 +23,8 @@ void TableStore::report_figures(StoreListener& listener, StoreFigures figures,
                                 std::size_t server_count) {
   const std::uint64_t limit = context_.options.table_bytes_max;
   table_bytes_max_ = limit != 0 ? (limit + server_count - 1) / server_count : figures.limit_bytes;
-  const std::size_t entry_bytes_max = VersionTable::cost_of(std::string(kTableKeyBytesMax, ' '));
+  const std::size_t entry_bytes_max =
+      VersionTable::cost_of(std::string(base::kShortKeyBytesMax, ' '));
   if (table_bytes_max_ != 0 && table_.bytes() + entry_bytes_max > table_bytes_max_) {
     figures.write_refusal = "the version table is full; raise version_memory_limit";
   }
@@ -69,8 +71,13 @@ void TableStore::submit(PendingPtr pending, std::size_t count) {
   });
 }
 
+std::string& TableStore::commands_for(std::string_view key) {
+  dialect_.append_database(commands_, base::store_database_of(key));
+  return commands_;
+}
+
 std::size_t TableStore::append_probe(std::string_view key, bool with_value) {
-  return dialect_.can_store(key) ? dialect_.append_probe(commands_, key, with_value) : 0;
+  return dialect_.can_store(key) ? dialect_.append_probe(commands_for(key), key, with_value) : 0;
 }
 
 Probed TableStore::take_probe(std::string_view key, bool with_value, Replies& replies,
@@ -152,8 +159,8 @@ void TableStore::on_inspected(Pending& pending, Replies replies) {
 void TableStore::read(std::span<const std::string> keys, std::string_view command,
                       Done<Inspection> done) {
   CommandNotes notes;
-  const std::string_view error =
-      dialect_.append_client_command(commands_, command, std::nullopt, notes);
+  const std::string_view error = dialect_.append_client_command(
+      commands_for(keys.empty() ? std::string_view() : keys.front()), command, std::nullopt, notes);
   if (!error.empty()) {
     answer_later(Inspection{.outcome = StoreOutcome::Rejected, .reply = std::string(error)},
                  std::move(done));
@@ -239,8 +246,8 @@ std::size_t TableStore::append_write(const Write& write, Pending& pending, Writt
   }
   for (std::size_t i = 0; i < write.commands.size(); ++i) {
     CommandNotes& notes = pending.notes.emplace_back();
-    const std::string_view error =
-        dialect_.append_client_command(commands_, write.commands[i], cas, notes);
+    const std::string_view error = dialect_.append_client_command(commands_for(write.keys.front()),
+                                                                  write.commands[i], cas, notes);
     if (!error.empty()) {
       refusal.replies.emplace_back(error);
       refusal.rejected_command = i;
@@ -257,7 +264,7 @@ std::size_t TableStore::append_write(const Write& write, Pending& pending, Writt
     if (pending.reports_expiry) {
       count += append_probe(write.keys[i], false);
     } else if (pending.set_expiry[i] != kAbsent) {
-      dialect_.append_expiry(commands_, write.keys[i], pending.set_expiry[i]);
+      dialect_.append_expiry(commands_for(write.keys[i]), write.keys[i], pending.set_expiry[i]);
       ++count;
     }
   }
@@ -326,7 +333,7 @@ Written TableStore::apply_write(const Pending& pending, Replies replies) {
 // Removing the items turns that into an eviction.
 void TableStore::discard_items(std::span<const std::string> keys) {
   for (const std::string& key : keys) {
-    dialect_.append_delete(commands_, key);
+    dialect_.append_delete(commands_for(key), key);
   }
   send_commands(keys.size(), [](Replies) {});
 }
@@ -371,10 +378,10 @@ void TableStore::install(const std::string& key, const Item& item, Done<StoreOut
   }
   if (item.is_present()) {
     dialect_.append_set(
-        commands_, key,
+        commands_for(key), key,
         {.expiry = item.expiry, .flags = item.value.flags, .bytes = item.value.bytes});
   } else {
-    dialect_.append_delete(commands_, key);
+    dialect_.append_delete(commands_for(key), key);
   }
   const TableEntry entry{.version = item.version,
                          .cas = std::max(item.value.cas, kInitialCas),
@@ -428,6 +435,7 @@ void TableStore::save(std::string_view state, Done<StoreOutcome> done) {
 
 std::size_t TableStore::append_unsettled_deletes(std::string& out) const {
   for (const std::string& key : unsettled_keys_) {
+    dialect_.append_database(out, base::store_database_of(key));
     dialect_.append_delete(out, key);
   }
   return unsettled_keys_.size();
@@ -451,7 +459,8 @@ StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, 
           .has_flash = has_flash,
           .is_volatile = true,
           .format = std::string(format),
-          .hard_states = std::move(hard_states)};
+          .hard_states = std::move(hard_states),
+          .databases = string_store_databases(context_)};
 }
 
 void TableStore::on_emptied() noexcept {

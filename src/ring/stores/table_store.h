@@ -113,6 +113,8 @@ class TableStore : public ServerStore {
         });
   }
 
+  /// Returns commands_, whose next commands then run in the database of `key`.
+  std::string& commands_for(std::string_view key);
   std::size_t append_probe(std::string_view key, bool with_value);
   /// A reply that makes no sense closes the store and sets `replies.is_lost`. A rough expiry that
   /// is close to `expected` becomes that.

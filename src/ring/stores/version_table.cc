@@ -10,7 +10,7 @@
 namespace kvferry::convergence {
 namespace {
 
-// An entry is these fields without padding, one byte for the key's length, and the key.
+// An entry is these fields without padding, and the key. It ends where the next one begins.
 struct [[gnu::packed]] EntryFields {
   std::uint64_t time;
   std::uint32_t origin;
@@ -18,7 +18,7 @@ struct [[gnu::packed]] EntryFields {
   std::uint64_t cas;
   std::uint32_t expiry_seconds;
 };
-constexpr std::size_t kEntryHeadBytes = sizeof(EntryFields) + 1;
+constexpr std::size_t kEntryHeadBytes = sizeof(EntryFields);
 /// Buffers grow by this fraction of their size, because doubling would waste too much.
 constexpr std::size_t kGrowthDivisor = 4;
 
@@ -56,16 +56,17 @@ std::uint64_t cas_after(const Version& version, std::size_t command_index) noexc
   return std::max(hash_bytes({packed.data(), packed.size()}, command_index) >> 1U, kInitialCas + 1);
 }
 
-std::string_view VersionTable::Segment::key_at(const Slot& slot) const noexcept {
-  const char* const key = entries.data() + slot.offset + kEntryHeadBytes;
-  return {key, static_cast<unsigned char>(key[-1])};
+std::string_view VersionTable::Segment::key_at(std::size_t index) const noexcept {
+  const std::size_t begin = slots[index].offset + kEntryHeadBytes;
+  const std::size_t end = index + 1 == slots.size() ? entries.size() : slots[index + 1].offset;
+  return {entries.data() + begin, end - begin};
 }
 
 std::size_t VersionTable::Segment::index_of(std::string_view key,
                                             std::uint64_t hash) const noexcept {
   const auto tag = static_cast<std::uint32_t>(hash);
   std::size_t index = 0;
-  while (index < slots.size() && (slots[index].tag != tag || key_at(slots[index]) != key)) {
+  while (index < slots.size() && (slots[index].tag != tag || key_at(index) != key)) {
     ++index;
   }
   return index;
@@ -114,7 +115,6 @@ void VersionTable::prefetch(std::span<const std::string_view> keys) const noexce
 }
 
 std::optional<TableEntry> VersionTable::put(std::string_view key, const TableEntry& entry) {
-  KVF_CHECK(key.size() <= kTableKeyBytesMax);
   segments_.resize(std::size_t{1} << kSegmentBits);
   const std::uint64_t hash = hash_bytes(key);
   Segment& segment = segments_[table_segment_of(hash)];
@@ -128,7 +128,6 @@ std::optional<TableEntry> VersionTable::put(std::string_view key, const TableEnt
     grow_by(segment.slots, 1);
     grow_by(segment.entries, kEntryHeadBytes + key.size());
     segment.slots.back() = {static_cast<std::uint32_t>(hash), static_cast<std::uint32_t>(offset)};
-    segment.entries[offset + kEntryHeadBytes - 1] = static_cast<char>(key.size());
     key.copy(segment.entries.data() + offset + kEntryHeadBytes, key.size());
     bytes_ += cost_of(key);
   }
@@ -170,9 +169,9 @@ std::vector<Record> VersionTable::list(std::uint32_t segment) const {
   if (segment < segments_.size()) {
     const Segment& listed = segments_[segment];
     records.reserve(listed.slots.size());
-    for (const Slot& slot : listed.slots) {
-      records.push_back({std::string(listed.key_at(slot)),
-                         read_entry(listed.entries.data() + slot.offset).version});
+    for (std::size_t i = 0; i < listed.slots.size(); ++i) {
+      records.push_back({std::string(listed.key_at(i)),
+                         read_entry(listed.entries.data() + listed.slots[i].offset).version});
     }
   }
   return records;

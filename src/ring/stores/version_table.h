@@ -20,7 +20,6 @@
 
 namespace kvferry::convergence {
 
-inline constexpr std::size_t kTableKeyBytesMax = 255;
 /// The CAS value of an item that no versioned write has changed.
 inline constexpr std::uint64_t kInitialCas = 1;
 
@@ -45,7 +44,7 @@ class VersionTable {
   static std::size_t cost_of(std::string_view key) noexcept;
 
   std::optional<TableEntry> find(std::string_view key) const noexcept;
-  /// `key` has at most kTableKeyBytesMax bytes. Returns the entry that it had.
+  /// Returns the entry that `key` had.
   std::optional<TableEntry> put(std::string_view key, const TableEntry& entry);
   /// Loads the entries of a few dozen keys into the CPU cache, so that their cache misses overlap.
   void prefetch(std::span<const std::string_view> keys) const noexcept;
@@ -66,7 +65,7 @@ class VersionTable {
     std::vector<Slot> slots;  // In the order of their offsets.
     std::vector<char> entries;
 
-    std::string_view key_at(const Slot& slot) const noexcept;
+    std::string_view key_at(std::size_t index) const noexcept;
     /// Returns slots.size() if the key is missing.
     std::size_t index_of(std::string_view key, std::uint64_t hash) const noexcept;
   };

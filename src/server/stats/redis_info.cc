@@ -227,9 +227,14 @@ void cluster(const Sources& sources, std::string& out) {
 void keyspace(const Sources& sources, std::string& out) {
   if (sources.serves_store()) {
     const store::StoreStats stats = sources.store.snapshot();
-    figure_line(out, "db0",
-                fmt::format("keys={},expires={},avg_ttl=0", stats.curr_items - stats.hidden_items,
-                            stats.expiring_items));
+    for (std::size_t i = 0; i < stats.databases.size(); ++i) {
+      const store::DatabaseStats& database = stats.databases[i];
+      if (i == 0 || database.items != 0) {
+        figure_line(
+            out, fmt::format("db{}", i),
+            fmt::format("keys={},expires={},avg_ttl=0", database.items, database.expiring_items));
+      }
+    }
   }
 }
 

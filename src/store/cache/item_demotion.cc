@@ -197,7 +197,7 @@ bool ItemSpace::relocate_without_reserve(const Slot& slot, QueueName name, unsig
 
 bool ItemSpace::make_room_for_stub(base::Instant now) noexcept {
   constexpr std::size_t kStubRecordBytesMax =
-      Record::total_bytes_of({kKeyBytesMax, Record::kStubBytes, true, true, true, true});
+      Record::total_bytes_of({base::kShortKeyBytesMax, Record::kStubBytes, true, true, true, true});
   if (has_open_room(QueueName::Main, kStubRecordBytesMax)) {
     return true;
   }

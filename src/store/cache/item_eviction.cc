@@ -1,5 +1,6 @@
 // The part of ItemSpace that frees memory by eviction, compaction and expiry.
 #include <algorithm>
+#include <utility>
 
 #include "store/cache/item_space.h"
 #include "store/flash/log.h"
@@ -261,6 +262,8 @@ void ItemSpace::crawl_segment(Segment& segment, base::Instant now) noexcept {
   // If a closed segment has lost its last record, it has been freed, and crawled_ has moved on.
   if (crawled_ == &segment) {
     segment.exptime_min = exptime_min;
+    // Its remaining records belong to databases that have not been flushed.
+    flushed_segments_ -= std::exchange(segment.generation, generation_) != generation_ ? 1U : 0U;
   }
 }
 
@@ -300,12 +303,20 @@ bool ItemSpace::return_free_frame() noexcept {
   return true;
 }
 
-void ItemSpace::remove_all() noexcept {
+/// Removes all flushed items, so that the numbers of generations can be used again.
+void ItemSpace::restart_generations() noexcept {
   for (SegmentQueue& each : queues_) {
-    Walk walk;
-    while (walk_next(each, walk, base::kLongAgo)) {
+    for (crawled_ = each.segments.front(); crawled_ != nullptr;) {
+      Segment& segment = *crawled_;
+      crawl_segment(segment, base::kLongAgo);
+      if (crawled_ == &segment) {
+        segment.generation = 0;
+        crawled_ = each.segments.next(segment);
+      }
     }
   }
+  generation_ = 0;
+  flushed_at_ = {};
 }
 
 }  // namespace kvferry::store

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstring>
+#include <limits>
 #include <memory>
+#include <utility>
 
 namespace kvferry::store {
 
@@ -94,14 +96,17 @@ Record& ItemSpace::append(QueueName name, const RecordShape& shape) noexcept {
 }
 
 Slot ItemSpace::add(const Key& key, Record& record) noexcept {
-  count_exptime_change(base::kNever, record.exptime());
+  DatabaseStats& database = databases_[base::store_database_of(key.bytes)];
+  ++database.items;
+  database.expiring_items += record.exptime() != base::kNever ? 1U : 0U;
+  database.short_items += base::is_short_name(key.bytes) ? 1U : 0U;
   note_exptime(record);
   return index_.insert(key, record);
 }
 
 void ItemSpace::replace(Slot& slot, Record& record) noexcept {
   Record& old = slot.record();
-  count_exptime_change(old.exptime(), record.exptime());
+  count_exptime_change(record, old.exptime());
   note_exptime(record);
   index_.set_record(slot, record);
   release_value(old);
@@ -114,7 +119,10 @@ void ItemSpace::remove(const Key& key, const Slot& slot) noexcept {
   if (is_flushed(record)) {
     --hidden_items_;
   } else {
-    count_exptime_change(record.exptime(), base::kNever);
+    DatabaseStats& database = databases_[base::store_database_of(key.bytes)];
+    --database.items;
+    database.expiring_items -= record.exptime() != base::kNever ? 1U : 0U;
+    database.short_items -= base::is_short_name(key.bytes) ? 1U : 0U;
   }
   index_.erase(key, slot);
   release_value(record);
@@ -282,23 +290,29 @@ void ItemSpace::keep_frame(void* frame) noexcept {
   ++free_count_;
 }
 
-void ItemSpace::flush() noexcept {
+void ItemSpace::flush(DatabaseChoice database) noexcept {
+  ++flushes_;
+  if (!has_items(database)) {
+    return;
+  }
   // Close the open segments, so that no segment holds records of two generations.
   for (SegmentQueue& each : queues_) {
     close_open_segment(each);
   }
+  if (generation_ == std::numeric_limits<std::uint16_t>::max()) {
+    restart_generations();
+  }
+  ++generation_;
   flushed_segments_ = 0;
   for (const SegmentQueue& each : queues_) {
     flushed_segments_ += each.segment_count;
   }
-  hidden_items_ = index_.size();
-  expiring_items_ = 0;
-  if (++generation_ != 0) {
-    return;
+  for (std::uint32_t each = 0; each < base::kStoreDatabases; ++each) {
+    if (database.value_or(each) == each) {
+      flushed_at_[each] = generation_;
+      hidden_items_ += std::exchange(databases_[each], {}).items;
+    }
   }
-  // The generation has wrapped around. Remove all items, so that its numbers can be reused.
-  remove_all();
-  generation_ = 1;
 }
 
 void ItemSpace::set_frames_max(std::size_t frames_max) {
@@ -316,12 +330,12 @@ StoreStats ItemSpace::stats() const noexcept {
   stats.movable_bytes = queue(QueueName::Movable).live_bytes;
   stats.curr_items = index_.size();
   stats.hidden_items = hidden_items_;
-  stats.expiring_items = expiring_items_;
+  stats.databases = databases_;
   stats.limit_maxbytes = (frames_max_ + frames_of_ghost()) * kFrameBytes;
   stats.allocated_bytes = (frames_held_ + frames_of_ghost()) * kFrameBytes;
   stats.index_bytes = index_.frame_count() * kFrameBytes;
   stats.index_buckets = index_.bucket_count();
-  stats.generations = generation_;
+  stats.generations = flushes_;
   return stats;
 }
 

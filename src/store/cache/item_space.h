@@ -13,6 +13,7 @@
 // Threads: the caller holds the shard's lock.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
@@ -50,7 +51,11 @@ class ItemSpace {
     return record.has(kHasExptime) && base::has_passed(record.exptime(), now);
   }
   bool is_flushed(const Record& record) const noexcept {
-    return flushed_segments_ > 0 && Segment::of(record).generation != generation_;
+    return flushed_segments_ > 0 &&
+           Segment::of(record).generation < flushed_at_[base::store_database_of(record.key())];
+  }
+  bool has_items(DatabaseChoice database) const noexcept {
+    return database ? databases_[*database].items != 0 : index_.size() != hidden_items_;
   }
   /// Returns whether `record` is a stub whose page of the flash log has been dropped.
   bool is_lost(const Record& record) const noexcept {
@@ -63,7 +68,7 @@ class ItemSpace {
   /// Returns the queue for an item that replaces `old`, which may be empty. It may clear the key's
   /// ghost entry.
   QueueName queue_for(const Key& key, const Slot& old, std::uint64_t value_bytes) noexcept {
-    if (is_movable(value_bytes)) {
+    if (is_movable(value_bytes) && fits_flash(key.bytes)) {
       return QueueName::Movable;
     }
     const bool is_proven =
@@ -93,13 +98,13 @@ class ItemSpace {
   void set_exptime(Record& record, base::Instant exptime) noexcept {
     const base::Instant before = record.exptime();
     record.set_exptime(exptime);
-    count_exptime_change(before, exptime);
+    count_exptime_change(record, before);
     note_exptime(record);
   }
   /// Call after `record`, whose exptime was `before`, was overwritten by an item of the same
   /// length.
   void note_overwritten(Record& record, base::Instant before) noexcept {
-    count_exptime_change(before, record.exptime());
+    count_exptime_change(record, before);
     note_exptime(record);
     ++counts_.total_items;
   }
@@ -110,8 +115,8 @@ class ItemSpace {
   /// Removes one reader from the chain, and frees the chain if it has neither readers nor an item.
   void drop_reader(Piece* first) noexcept;
 
-  /// Hides everything stored so far.
-  void flush() noexcept;
+  /// Hides everything that `database` has stored so far.
+  void flush(DatabaseChoice database) noexcept;
   /// Does a bounded amount of reclaiming, and releases frames above the limit.
   void maintain(base::Instant now) noexcept;
   void set_frames_max(std::size_t frames_max);
@@ -161,10 +166,15 @@ class ItemSpace {
   static void note_exptime(Record& record) noexcept {
     Segment::of(record).note_exptime(record.exptime());
   }
-  /// An item that does not exist counts as kNever.
-  void count_exptime_change(base::Instant before, base::Instant after) noexcept {
-    expiring_items_ += after != base::kNever ? 1 : 0;
-    expiring_items_ -= before != base::kNever ? 1 : 0;
+  DatabaseStats& database_of(const Record& record) noexcept {
+    return databases_[base::store_database_of(record.key())];
+  }
+  void count_exptime_change(const Record& record, base::Instant before) noexcept {
+    if (const bool expires = record.exptime() != base::kNever;
+        expires != (before != base::kNever)) {
+      std::uint64_t& count = database_of(record).expiring_items;
+      count = expires ? count + 1 : count - 1;
+    }
   }
 
   // Frames.
@@ -222,7 +232,7 @@ class ItemSpace {
   void crawl(base::Instant now) noexcept;
   void crawl_segment(Segment& segment, base::Instant now) noexcept;
   void shrink(base::Instant now) noexcept;
-  void remove_all() noexcept;
+  void restart_generations() noexcept;
 
   FramePool& frames_;
   std::size_t frames_max_ = 0;
@@ -234,9 +244,12 @@ class ItemSpace {
   EvictionObserver* observer_ = nullptr;
   KeyWatches watches_;
   std::uint16_t generation_ = 1;
+  /// By database: the generation that began with its last flush.
+  std::array<std::uint16_t, base::kStoreDatabases> flushed_at_{};
+  std::array<DatabaseStats, base::kStoreDatabases> databases_{};
+  std::uint64_t flushes_ = 0;
   std::size_t flushed_segments_ = 0;  // Segments of an older generation.
-  std::size_t hidden_items_ = 0;      // The items in those segments.
-  std::size_t expiring_items_ = 0;    // Items with an exptime, except the hidden ones.
+  std::size_t hidden_items_ = 0;      // The flushed items in those segments.
 
   SegmentTable segments_;
   Index index_;

@@ -5,14 +5,23 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
+
+#include "core/base/store_keys.h"
 
 namespace kvferry::store {
 
-inline constexpr std::size_t kKeyBytesMax = 250;
+/// One database, or with nothing all of them.
+using DatabaseChoice = std::optional<std::uint32_t>;
 
 /// Bits 0 to 31 of the hash select the index bucket, 32 to 47 give the tag, and 48 to 63 the shard.
 std::uint64_t hash_of(std::string_view key) noexcept;
+
+/// The flash file has one byte for the length of a name, which must not be 0.
+constexpr bool fits_flash(std::string_view name) noexcept {
+  return !name.empty() && name.size() <= base::kShortKeyBytesMax;
+}
 
 struct Key {
   Key() = default;
@@ -21,7 +30,7 @@ struct Key {
   std::uint64_t tag() const noexcept { return (hash >> 32) & 0xffff; }
   std::size_t shard_bits() const noexcept { return static_cast<std::size_t>(hash >> 48); }
 
-  std::string_view bytes;  // At most kKeyBytesMax, at least 1.
+  std::string_view bytes;  // The name, of at most base::kStoreNameBytesMax.
   std::uint64_t hash = 0;
 };
 

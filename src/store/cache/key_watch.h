@@ -23,7 +23,6 @@ struct KeyWatchTag;
 
 class KeyWatch : private base::ListHook<KeyWatchTag> {
  public:
-  /// `key` must have 1 to kKeyBytesMax bytes.
   explicit KeyWatch(std::string_view key) : bytes_(key), key_(bytes_) {}
   KeyWatch(const KeyWatch&) = delete;
   KeyWatch& operator=(const KeyWatch&) = delete;

@@ -4,14 +4,15 @@
 //   +-----+---------+--------+-----------+-------+------+
 //   | CAS | used at | length | key bytes | marks | body |
 //   +-----+---------+--------+-----------+-------+------+
-//   body: [CAS, its top 4] [client flags 4] [exptime 4] [its milliseconds 2] key
-//         [value bytes 4, first piece 8] value (or what the pieces leave of it)
+//   body: [CAS, its top 4] [client flags 4] [exptime 4] [its milliseconds 2]
+//         [long key's bytes 2] key [value bytes 4, first piece 8] value (or what the pieces leave
+//         of it)
 //
 // The fields in brackets are optional, and marks record their presence. Client flags and exptime
 // are stored unless they are 0, the top of the CAS from 2^40 on, the milliseconds unless the
-// exptime is a whole second, and the last two fields if the value has pieces. The length counts the
-// inline bytes of the value, and has further marks in its top bits. The time of the last access is
-// kept modulo 2^24 seconds, about half a year.
+// exptime is a whole second, and the last two fields if the value has pieces. For a key above 250
+// bytes, "key bytes" is 255. The length counts the inline bytes of the value, and has further marks
+// in its top bits. The time of the last access is kept modulo 2^24 seconds, about half a year.
 //
 // Records are padded to kRecordAlignBytes and are adjacent in the segments of a log, with no links
 // or allocator headers.
@@ -84,7 +85,8 @@ class Record {
   static constexpr std::size_t total_bytes_of(const RecordShape& shape) noexcept {
     const std::size_t fields =
         (shape.has_wide_cas ? kFieldBytes : 0) + (shape.has_flags ? kFieldBytes : 0) +
-        (shape.has_exptime ? kFieldBytes : 0) + (shape.has_millis ? kMillisBytes : 0);
+        (shape.has_exptime ? kFieldBytes : 0) + (shape.has_millis ? kMillisBytes : 0) +
+        (shape.key_bytes > base::kShortKeyBytesMax ? kLongKeyFieldBytes : 0);
     const std::size_t bytes = kHeadBytes + fields + shape.key_bytes +
                               inline_bytes_of(shape.value_bytes) +
                               (is_large_value(shape.value_bytes) ? kLargeBytes : 0);
@@ -101,6 +103,11 @@ class Record {
     marks_ =
         static_cast<std::uint8_t>((shape.has_flags ? kHasFlags : 0) |
                                   (shape.has_exptime ? kHasExptime : 0) | (is_large ? kLarge : 0));
+    if (shape.key_bytes > base::kShortKeyBytesMax) [[unlikely]] {
+      key_bytes_ = kLongKey;
+      const auto bytes = static_cast<std::uint16_t>(shape.key_bytes);
+      std::memcpy(body() + key_at(), &bytes, sizeof(bytes));
+    }
     if (is_large) {
       set_word_at(large_at(), static_cast<std::uint32_t>(shape.value_bytes));
     }
@@ -159,7 +166,7 @@ class Record {
                      : held_value_bytes();
   }
   RecordShape shape() const noexcept {
-    return {key_bytes_,       held_value_bytes(), has(kHasFlags),
+    return {key().size(),     held_value_bytes(), has(kHasFlags),
             has(kHasExptime), has_wide_cas(),     has_millis()};
   }
   std::size_t total_bytes() const noexcept {
@@ -220,8 +227,15 @@ class Record {
                 old.inline_at() + old.inline_bytes() - old.large_at());
   }
 
-  std::string_view key() const noexcept { return {body() + key_at(), key_bytes_}; }
-  void set_key(std::string_view key) noexcept { key.copy(body() + key_at(), key.size()); }
+  std::string_view key() const noexcept {
+    if (key_bytes_ == kLongKey) [[unlikely]] {
+      return {body() + key_at() + kLongKeyFieldBytes, long_key_bytes()};
+    }
+    return {body() + key_at(), key_bytes_};
+  }
+  void set_key(std::string_view key) noexcept {
+    key.copy(body() + large_at() - key.size(), key.size());
+  }
 
   /// This and set_first_piece() require the mark kLarge.
   Piece* first_piece() const noexcept {
@@ -239,6 +253,8 @@ class Record {
  private:
   static constexpr std::size_t kFieldBytes = sizeof(std::uint32_t);
   static constexpr std::size_t kMillisBytes = sizeof(std::uint16_t);
+  static constexpr std::size_t kLongKeyFieldBytes = sizeof(std::uint16_t);
+  static constexpr std::uint8_t kLongKey = 255;
   static constexpr std::uint32_t kUsedAtMask = (1U << 24) - 1;
   // What the length holds.
   static constexpr std::uint16_t kLengthMask = 0x1fff;
@@ -263,7 +279,17 @@ class Record {
   std::size_t key_at() const noexcept {
     return exptime_at() + (has(kHasExptime) ? kFieldBytes : 0) + (has_millis() ? kMillisBytes : 0);
   }
-  std::size_t large_at() const noexcept { return key_at() + key_bytes_; }
+  std::size_t long_key_bytes() const noexcept {
+    std::uint16_t bytes = 0;
+    std::memcpy(&bytes, body() + key_at(), sizeof(bytes));
+    return bytes;
+  }
+  std::size_t large_at() const noexcept {
+    if (key_bytes_ == kLongKey) [[unlikely]] {
+      return key_at() + kLongKeyFieldBytes + long_key_bytes();
+    }
+    return key_at() + key_bytes_;
+  }
   std::size_t inline_at() const noexcept { return large_at() + (has(kLarge) ? kLargeBytes : 0); }
   std::uint32_t word_at(std::size_t at) const noexcept {
     std::uint32_t word = 0;
@@ -285,7 +311,7 @@ static_assert(sizeof(Record) == Record::kHeadBytes);
 
 /// The longest record: all fields, the longest key, the longest inline value.
 inline constexpr std::size_t kRecordBytesMax =
-    Record::total_bytes_of({kKeyBytesMax, kInlineBytesMax, true, true, true, true}) +
+    Record::total_bytes_of({base::kStoreNameBytesMax, kInlineBytesMax, true, true, true, true}) +
     Record::kLargeBytes;
 
 }  // namespace kvferry::store

@@ -58,7 +58,7 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   std::uint32_t number = 0;                // In the table of the shard.
   std::uint32_t opened_at = 0;             // In seconds, as of the last maintain().
   std::uint32_t drops_seen = 0;            // flash::Log::drop_count() when it was last crawled.
-  std::uint16_t generation = 0;            // Of every record here: the number of flushes before it.
+  std::uint16_t generation = 0;  // Its records are younger than the flushes up to this one.
   QueueName queue;
   bool is_open = true;
   bool is_walked = false;       // Eviction has started here, so compaction skips it.

@@ -21,7 +21,7 @@ Shard::Shard(FramePool& frames, const ShardOptions& options)
 void Shard::on_time(base::Instant now) {
   if (flush_at_ != base::kNever && flush_at_ <= now) [[unlikely]] {
     flush_at_ = base::kNever;
-    space_.flush();
+    space_.flush(0);
   }
 }
 
@@ -290,15 +290,18 @@ void ItemRef::release() noexcept {
   }
 }
 
-bool Shard::visit_bucket(std::size_t number, base::Instant now, ItemVisitor visit) {
+bool Shard::visit_bucket(std::size_t number, DatabaseChoice database, base::Instant now,
+                         ItemVisitor visit) {
   const ShardGuard guard(lock_);
   on_time(now);
   Index& index = space_.index();
-  if (number >= index.bucket_count()) {
+  if (number >= index.bucket_count() || !space_.has_items(database)) {
     return false;
   }
   index.for_each_in(number, [&](const Record& record) {
-    if (!space_.is_flushed(record) && !space_.is_expired(record, now) && !space_.is_lost(record)) {
+    const bool is_wanted = !database || base::store_database_of(record.key()) == *database;
+    if (is_wanted && !space_.is_flushed(record) && !space_.is_expired(record, now) &&
+        !space_.is_lost(record)) {
       visit(view_of(record, now));
     }
   });
@@ -340,6 +343,13 @@ void Shard::flush(base::Instant when, base::Instant now) {
   on_time(now);
   flush_at_ = when == base::kNever ? base::kLongAgo : when;
   on_time(now);
+}
+
+void Shard::clear(DatabaseChoice database, base::Instant now) {
+  const ShardGuard guard(lock_);
+  on_time(now);
+  flush_at_ = database.value_or(0) == 0 ? base::kNever : flush_at_;
+  space_.flush(database);
 }
 
 base::Instant Shard::pending_flush(base::Instant now) {

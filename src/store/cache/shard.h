@@ -79,8 +79,10 @@ class alignas(64) Shard {
   /// Only a visitor, which runs under the lock, may call this.
   static ItemRef pin(Shard& shard, Piece* first) noexcept;
 
-  /// Visits the live items of index bucket `number`. Returns false if there is no such bucket.
-  bool visit_bucket(std::size_t number, base::Instant now, ItemVisitor visit);
+  /// Visits the live items of `database` in index bucket `number`. Returns false if there is no
+  /// such bucket, or if the whole shard has no such item.
+  bool visit_bucket(std::size_t number, DatabaseChoice database, base::Instant now,
+                    ItemVisitor visit);
   std::size_t bucket_count();
   void watch(KeyWatch& watch, base::Instant now);
   void unwatch(KeyWatch& watch);
@@ -90,8 +92,9 @@ class alignas(64) Shard {
   void let_go() { lock_.let_go(); }
   void set_observer(EvictionObserver* observer);
 
-  /// Invalidates all items at `when`, or now if that is kNever or in the past.
+  /// Invalidates database 0 at `when`, or now if that is kNever or in the past.
   void flush(base::Instant when, base::Instant now);
+  void clear(DatabaseChoice database, base::Instant now);
   base::Instant pending_flush(base::Instant now);
   void maintain(base::Instant now);
   void set_frames_max(std::size_t frames_max);

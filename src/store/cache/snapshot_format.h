@@ -13,6 +13,10 @@
 // header's checksum covers the bytes before it. A block's checksum covers its kind, size, number
 // (from 0) and payload, so that blocks cannot change places. Both are 64-bit XXH3.
 //
+// Version 4 is written only for a store with a name that is not short (core/base/store_keys.h). It
+// is version 3, except that the identity is 0 without items on flash, and that one more byte before
+// each key holds the high bits of its length.
+//
 // Version 3 is written only for a store with items on flash. Its first block is of the kind Flash,
 // with the payload: identity of the flash files 8. An item with the mark kSnapshotOnFlash has a
 // ticket in place of its value: checksum 8 | page 4 | the page's generation 4 | offset 4 |
@@ -38,11 +42,12 @@ namespace kvferry::store {
 
 inline constexpr std::string_view kSnapshotMagic = "KVFSNAP\n";
 inline constexpr std::uint32_t kSnapshotVersion = 2;
-inline constexpr std::uint32_t kSnapshotVersionWithFlash = 3;  // The newest that can be read.
-inline constexpr std::uint32_t kSnapshotVersionMin = 1;        // The oldest that can be read.
+inline constexpr std::uint32_t kSnapshotVersionWithFlash = 3;
+inline constexpr std::uint32_t kSnapshotVersionWithAnyName = 4;  // The newest that can be read.
+inline constexpr std::uint32_t kSnapshotVersionMin = 1;          // The oldest that can be read.
 inline constexpr std::size_t kSnapshotHeaderBytes = 40;
 inline constexpr std::size_t kSnapshotBlockHeadBytes = 16;
-inline constexpr std::size_t kSnapshotItemHeadBytes = 24;
+inline constexpr std::size_t kSnapshotItemHeadBytes = 24;  // One more in version 4.
 inline constexpr std::size_t kSnapshotEndBytes = 16;
 inline constexpr std::size_t kSnapshotFlashBytes = 8;
 inline constexpr std::size_t kSnapshotTicketBytes = 24;
@@ -78,6 +83,21 @@ struct SnapshotHead {
   base::Instant written_at{};
   std::uint64_t last_cas = 0;        // The highest CAS value that a client may have seen.
   std::uint64_t flash_identity = 0;  // 0: no item is on flash.
+  bool has_any_name = false;         // Otherwise all names are short.
+
+  std::uint32_t version() const noexcept {
+    if (has_any_name) {
+      return kSnapshotVersionWithAnyName;
+    }
+    return flash_identity != 0 ? kSnapshotVersionWithFlash : kSnapshotVersion;
+  }
+  std::size_t item_head_bytes() const noexcept {
+    return kSnapshotItemHeadBytes + (has_any_name ? 1 : 0);
+  }
+  bool takes_name_of(std::size_t bytes) const noexcept {
+    return has_any_name ? bytes <= base::kStoreNameBytesMax
+                        : bytes != 0 && bytes <= base::kShortKeyBytesMax;
+  }
 };
 
 using SnapshotHeader = std::array<char, kSnapshotHeaderBytes>;

@@ -56,7 +56,7 @@ class SnapshotLoader final : public SnapshotHandler {
   bool adopts_stubs_ = false;
   Way way_ = Way::Dropped;
   SnapshotItem item_;  // Its key points into key_.
-  std::array<char, kKeyBytesMax> key_{};
+  std::array<char, base::kStoreNameBytesMax> key_{};
   std::string value_;     // A value that is stored in one call.
   PendingValue pending_;  // A value that is stored in pieces.
 };

@@ -95,10 +95,10 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(0, "not a kvferry snapshot: it does not begin with KVFSNAP");
   }
   const auto version = get_number<std::uint32_t>(header.data() + 8);
-  if (version < kSnapshotVersionMin || version > kSnapshotVersionWithFlash) {
+  if (version < kSnapshotVersionMin || version > kSnapshotVersionWithAnyName) {
     return fail(8, "the snapshot has version " + number(version) +
                        "; this program reads versions " + number(kSnapshotVersionMin) + " to " +
-                       number(kSnapshotVersionWithFlash));
+                       number(kSnapshotVersionWithAnyName));
   }
   const auto header_bytes = get_number<std::uint32_t>(header.data() + 12);
   if (header_bytes != kSnapshotHeaderBytes) {
@@ -110,8 +110,9 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not match");
   }
   head_ = {.written_at = base::Instant{get_number<std::uint32_t>(header.data() + 16)},
-           .last_cas = get_number<std::uint64_t>(header.data() + 24)};
-  has_flash_ = version == kSnapshotVersionWithFlash;
+           .last_cas = get_number<std::uint64_t>(header.data() + 24),
+           .has_any_name = version == kSnapshotVersionWithAnyName};
+  has_flash_ = version >= kSnapshotVersionWithFlash;
   if (!has_flash_) {
     handler_.on_head(head_);
   }
@@ -168,7 +169,7 @@ bool SnapshotReader::on_payload(std::string_view payload) {
 
 bool SnapshotReader::on_flash(std::string_view payload) {
   head_.flash_identity = get_number<std::uint64_t>(&payload.front());
-  if (head_.flash_identity == 0) {
+  if (head_.flash_identity == 0 && !head_.has_any_name) {
     return fail(taken_bytes_, "the identity of the flash files is 0");
   }
   handler_.on_head(head_);
@@ -192,7 +193,7 @@ bool SnapshotReader::on_end(std::string_view payload) {
 
 bool SnapshotReader::on_items(std::string_view payload) {
   std::string_view rest = payload;
-  while (!rest.empty()) {
+  while (!rest.empty() || (item_phase_ == ItemPhase::Key && key_bytes_ == 0)) {
     if (item_phase_ == ItemPhase::Value) {
       const std::string_view part = rest.substr(0, value_left_);
       handler_.on_value(part);
@@ -203,7 +204,8 @@ bool SnapshotReader::on_items(std::string_view payload) {
       }
       continue;
     }
-    const std::size_t wanted = item_phase_ == ItemPhase::Head ? kSnapshotItemHeadBytes : key_bytes_;
+    const std::size_t wanted =
+        item_phase_ == ItemPhase::Head ? head_.item_head_bytes() : key_bytes_;
     const std::string_view part = rest.substr(0, wanted - item_piece_.size());
     item_piece_.append(part);
     rest.remove_prefix(part.size());
@@ -233,8 +235,11 @@ bool SnapshotReader::on_items(std::string_view payload) {
 bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
   const auto marks = static_cast<std::uint8_t>(head[0]);
   key_bytes_ = static_cast<unsigned char>(head[1]);
+  if (head_.has_any_name) {
+    key_bytes_ |= std::size_t{static_cast<unsigned char>(head.back())} << 8U;
+  }
   value_left_ = get_number<std::uint32_t>(head.data() + 4);
-  if ((marks & ~(kSnapshotMarks | (has_flash_ ? kSnapshotOnFlash : 0))) != 0) {
+  if ((marks & ~(kSnapshotMarks | (head_.flash_identity != 0 ? kSnapshotOnFlash : 0))) != 0) {
     return fail(at, "item " + number(items_) + " has unknown flags");
   }
   if ((marks & kSnapshotOnFlash) != 0 && value_left_ != kSnapshotTicketBytes) {
@@ -242,9 +247,11 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
                             number(value_left_) + " bytes; expected " +
                             number(kSnapshotTicketBytes));
   }
-  if (key_bytes_ == 0 || key_bytes_ > kKeyBytesMax) {
+  if (!head_.takes_name_of(key_bytes_)) {
     return fail(at + 1, "the key of item " + number(items_) + " has " + number(key_bytes_) +
-                            " bytes; expected 1 to " + number(kKeyBytesMax));
+                            " bytes; expected " +
+                            (head_.has_any_name ? "at most " + number(base::kStoreNameBytesMax)
+                                                : "1 to " + number(base::kShortKeyBytesMax)));
   }
   if (value_left_ > kSnapshotValueBytesMax) {
     return fail(at + 4, "the value of item " + number(items_) + " has " + number(value_left_) +

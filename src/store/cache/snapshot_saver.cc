@@ -16,10 +16,13 @@ std::uint8_t marks_of(const ItemView& item) {
 /// Pauses the flash log, so that no stub appears after the version has been chosen.
 SnapshotHead begin_snapshot(Store& store, base::Instant now) {
   SnapshotHead head{.written_at = store.wall_offset().to_wall(now), .last_cas = store.last_cas()};
-  if (flash::Log* const log = store.config().flash; log != nullptr) {
+  flash::Log* const log = store.config().flash;
+  if (log != nullptr) {
     log->pause();
-    head.flash_identity = store.snapshot().flash_items > 0 ? log->identity() : 0;
   }
+  const StoreStats stats = store.snapshot();
+  head.flash_identity = log != nullptr && stats.flash_items > 0 ? log->identity() : 0;
+  head.has_any_name = stats.curr_items - stats.hidden_items != stats.databases[0].short_items;
   return head;
 }
 
@@ -48,7 +51,9 @@ bool SnapshotSaver::step() {
 }
 
 void SnapshotSaver::on_item(const ItemView& item) {
-  if (item.value_bytes > kSnapshotValueBytesMax) {
+  // An item that the version cannot hold is newer than the snapshot, which may therefore miss it.
+  const bool fits_version = writer_.head().has_any_name || base::is_short_name(item.key);
+  if (item.value_bytes > kSnapshotValueBytesMax || !fits_version) {
     return;
   }
   Staged staged{.item = {.key = {},

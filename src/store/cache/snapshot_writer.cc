@@ -6,11 +6,12 @@
 
 namespace kvferry::store {
 
-SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head) : sink_(sink) {
+SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head)
+    : sink_(sink), head_(head) {
   payload_.reserve(kSnapshotPayloadBytesMax);
   const SnapshotHeader header = compose_snapshot_header(head);
   write({header.data(), header.size()});
-  if (head.flash_identity != 0) {
+  if (head.version() >= kSnapshotVersionWithFlash) {
     std::array<char, kSnapshotFlashBytes> identity{};
     put_number(identity.data(), head.flash_identity);
     write_block(SnapshotBlock::Flash, {identity.data(), identity.size()});
@@ -18,9 +19,9 @@ SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head) : s
 }
 
 void SnapshotWriter::add(const SnapshotItem& item) {
-  KVF_CHECK(value_bytes_left_ == 0 && !item.key.empty() && item.key.size() <= kKeyBytesMax &&
+  KVF_CHECK(value_bytes_left_ == 0 && head_.takes_name_of(item.key.size()) &&
             item.value_bytes <= kSnapshotValueBytesMax);
-  std::array<char, kSnapshotItemHeadBytes> head{};
+  std::array<char, kSnapshotItemHeadBytes + 1> head{};
   head[0] = static_cast<char>(item.marks);
   head[1] = static_cast<char>(static_cast<unsigned char>(item.key.size()));
   put_number(head.data() + 2, item.exptime.millis_part());
@@ -28,7 +29,8 @@ void SnapshotWriter::add(const SnapshotItem& item) {
   put_number(head.data() + 8, item.client_flags);
   put_number(head.data() + 12, item.exptime.seconds_part());
   put_number(head.data() + 16, item.cas);
-  append({head.data(), head.size()});
+  head.back() = static_cast<char>(item.key.size() >> 8U);
+  append({head.data(), head_.item_head_bytes()});
   append(item.key);
   value_bytes_left_ = item.value_bytes;
   ++items_;

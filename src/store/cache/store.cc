@@ -62,7 +62,11 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   bytes += other.bytes;
   curr_items += other.curr_items;
   hidden_items += other.hidden_items;
-  expiring_items += other.expiring_items;
+  for (std::size_t i = 0; i < databases.size(); ++i) {
+    databases[i].items += other.databases[i].items;
+    databases[i].expiring_items += other.databases[i].expiring_items;
+    databases[i].short_items += other.databases[i].short_items;
+  }
   limit_maxbytes += other.limit_maxbytes;
   allocated_bytes += other.allocated_bytes;
   index_bytes += other.index_bytes;
@@ -128,7 +132,7 @@ void Store::prefetch(std::span<const std::string_view> keys) {
   std::array<Key, kPrefetchKeysMax> pending;
   std::size_t count = 0;
   for (const std::string_view key : keys.first(std::min(keys.size(), kPrefetchKeysMax))) {
-    if (key.size() <= kKeyBytesMax) {
+    if (key.size() <= base::kStoreNameBytesMax) {
       pending[count++] = Key(key);
     }
   }
@@ -250,7 +254,7 @@ bool Store::walk(WalkPlace& place, base::Instant now, ItemVisitor visit) {
   if (place.shard >= shard_count_) {
     return false;
   }
-  if (shards_[place.shard]->visit_bucket(place.bucket, now, visit)) {
+  if (shards_[place.shard]->visit_bucket(place.bucket, place.database, now, visit)) {
     ++place.bucket;
   } else {
     ++place.shard;
@@ -263,6 +267,13 @@ void Store::flush(base::Instant when, base::Instant now) {
   const StoreHold hold(*this);
   for (const std::unique_ptr<Shard>& shard : shards_) {
     shard->flush(when, now);
+  }
+}
+
+void Store::clear(DatabaseChoice database, base::Instant now) {
+  const StoreHold hold(*this);
+  for (const std::unique_ptr<Shard>& shard : shards_) {
+    shard->clear(database, now);
   }
 }
 
@@ -349,15 +360,18 @@ EditStatus Store::set_exptime(const Key& key, const ItemCopy& copy, base::Instan
   return shard_of(key).set_exptime(key, copy, exptime, now);
 }
 
-bool Store::visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit) {
+bool Store::visit_any(std::uint64_t random, std::uint32_t database, base::Instant now,
+                      ItemVisitor visit) {
   CountingVisitor counter{.visit = visit};
   for (std::size_t i = 0; i < shard_count_ && counter.count == 0; ++i) {
     Shard& shard = *shards_[(random + i) % shard_count_];
     const std::size_t count = shard.bucket_count();
     const std::size_t first = count == 0 ? 0 : (random >> 16) % count;
     for (std::size_t k = 0; k < count && counter.count == 0; ++k) {
-      shard.visit_bucket((first + k) % count, now,
-                         ItemVisitor::to<&CountingVisitor::on_item>(&counter));
+      if (!shard.visit_bucket((first + k) % count, database, now,
+                              ItemVisitor::to<&CountingVisitor::on_item>(&counter))) {
+        break;
+      }
     }
   }
   return counter.count != 0;
@@ -398,7 +412,7 @@ bool Store::should_wait(const Key& key, std::uint64_t value_bytes) {
 }
 
 bool Store::adopt(const ItemView& item, const flash::Entry& entry, base::Instant now) {
-  if (config_.flash == nullptr || entry.key_bytes != item.key.size() ||
+  if (config_.flash == nullptr || !fits_flash(item.key) || entry.key_bytes != item.key.size() ||
       entry.value_bytes <= Record::kStubBytes ||
       entry.value_bytes > config_.flash->value_bytes_max() || !config_.flash->adopt(entry)) {
     return false;

@@ -1,6 +1,8 @@
 // Store is the in-memory cache that all workers share. It has memcached's operations, with expiry,
 // CAS, leases and eviction, and its memory limit includes the index.
 //
+// A key is a name (core/base/store_keys.h), which includes its database.
+//
 // Keys are sharded by hash, and each operation takes one short lock. Values up to kInlineBytesMax
 // are copied under that lock. Larger ones are pinned for reading (ItemRef) and filled before
 // storing (PendingValue). The caller supplies `now`, which should never decrease.
@@ -61,6 +63,7 @@ struct StoreConfig {
 struct WalkPlace {
   std::size_t shard = 0;
   std::size_t bucket = 0;
+  DatabaseChoice database{};
 };
 
 class Store {
@@ -135,13 +138,16 @@ class Store {
 
   /// Visits the live items of one non-empty bucket, searching from a position that `random`
   /// selects. Returns false if there is no live item.
-  bool visit_any(std::uint64_t random, base::Instant now, ItemVisitor visit);
+  bool visit_any(std::uint64_t random, std::uint32_t database, base::Instant now,
+                 ItemVisitor visit);
   /// Visits a few live items under their lock, and advances `place`. Returns false at the end. A
   /// scan may miss items that are stored during it, and may visit others twice.
   bool walk(WalkPlace& place, base::Instant now, ItemVisitor visit);
 
-  /// Invalidates all items at `when`, or now if that is kNever. It replaces a pending flush.
+  /// Invalidates database 0 at `when`, or now if that is kNever. It replaces a pending flush.
   void flush(base::Instant when, base::Instant now);
+  /// Invalidates the items of `database`. If that includes database 0, it ends a pending flush.
+  void clear(DatabaseChoice database, base::Instant now);
   /// Returns the time of a flush() that has not happened yet, or kNever.
   base::Instant pending_flush(base::Instant now);
   /// Does a bounded amount of work to free expired items and to release memory above the limit.

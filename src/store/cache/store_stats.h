@@ -1,16 +1,26 @@
 // StoreStats holds a store's statistics, summed over its shards.
 #pragma once
 
+#include <array>
 #include <cstdint>
+
+#include "core/base/store_keys.h"
 
 namespace kvferry::store {
 
+/// The items of one database that no flush has invalidated.
+struct DatabaseStats {
+  std::uint64_t items = 0;
+  std::uint64_t expiring_items = 0;
+  std::uint64_t short_items = 0;  // Those for which base::is_short_name() holds.
+};
+
 struct StoreStats {
   // State.
-  std::uint64_t bytes = 0;           // Live items: records and pieces.
-  std::uint64_t curr_items = 0;      // Includes dead items that are not yet reclaimed.
-  std::uint64_t hidden_items = 0;    // Those that a flush has invalidated.
-  std::uint64_t expiring_items = 0;  // Those that have an expiry time and are not hidden.
+  std::uint64_t bytes = 0;         // Live items: records and pieces.
+  std::uint64_t curr_items = 0;    // Includes dead items that are not yet reclaimed.
+  std::uint64_t hidden_items = 0;  // Those that a flush has invalidated.
+  std::array<DatabaseStats, base::kStoreDatabases> databases{};
   std::uint64_t limit_maxbytes = 0;
   std::uint64_t allocated_bytes = 0;  // Frames held, for items and index; the limit is for this.
   std::uint64_t index_bytes = 0;

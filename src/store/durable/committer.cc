@@ -17,8 +17,8 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   }
   base::Result<void> written = directory.check_present();
   // An earlier kvferry must find the new marker before it can find data that it would misread.
-  if (written && commit.state.needs_layout_3() && directory.layout() != kLayoutVersion) {
-    written = directory.mark(kLayoutVersion);
+  if (written && commit.state.layout() > directory.layout()) {
+    written = directory.mark(commit.state.layout());
   }
   if (written) {
     written = commit.batch != nullptr ? commit.engine->write(*commit.batch, commit.calls_fsync)

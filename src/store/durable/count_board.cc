@@ -34,9 +34,7 @@ void CountBoard::on_settled(const State& state, const Counts& displaced) {
 }
 
 void CountBoard::show(const State& state) {
-  const State exact = settled(state, displaced_);
-  shown_ = {
-      .items = exact.items, .expiring_items = exact.expiring_items, .item_bytes = exact.item_bytes};
+  shown_ = settled(state, displaced_).first.counts;
 }
 
 bool CountBoard::lags() const {
@@ -44,9 +42,13 @@ bool CountBoard::lags() const {
   return unsettled_commit_ != 0;
 }
 
-Counts CountBoard::counts() const {
+DatabaseCounts CountBoard::counts() const {
   const std::lock_guard lock(mutex_);
-  return shown_;
+  DatabaseCounts counts{shown_};
+  for (std::uint32_t number = 1; number < latest_.database_count(); ++number) {
+    counts[number] = latest_.database(number).counts;
+  }
+  return counts;
 }
 
 State CountBoard::latest() const {

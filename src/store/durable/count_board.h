@@ -19,7 +19,7 @@ class CountBoard {
 
   /// Returns whether the shown counts are those of an earlier commit.
   bool lags() const;
-  Counts counts() const;
+  DatabaseCounts counts() const;
   State latest() const;
 
  private:
@@ -29,7 +29,7 @@ class CountBoard {
   State latest_;
   std::uint64_t unsettled_commit_ = 0;  // The last with blind writes, or 0 once it is settled.
   Counts displaced_;                    // Since the counts of `latest_` became provisional.
-  Counts shown_;
+  Counts shown_;                        // Of database 0.
 };
 
 }  // namespace kvferry::durable

@@ -250,7 +250,8 @@ Figures Database::figures() const {
   for (const local::StoreCommandStats* const stats : shared_->command_stats) {
     stats->add_to(figures.commands);
   }
-  const Counts counts = shared_->counts.counts();
+  figures.databases = shared_->counts.counts();
+  const Counts counts = total_of(figures.databases);
   figures.items = counts.items;
   figures.expiring_items = counts.expiring_items;
   figures.item_bytes = counts.item_bytes;

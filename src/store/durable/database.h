@@ -28,6 +28,7 @@
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
 #include "store/durable/job.h"
+#include "store/durable/layout.h"
 #include "store/durable/transaction.h"
 #include "store/local/store_command_stats.h"
 
@@ -44,6 +45,7 @@ struct Figures {
   std::uint64_t items = 0;
   std::uint64_t expiring_items = 0;
   std::uint64_t item_bytes = 0;  // Keys and values, before compression.
+  DatabaseCounts databases{};    // The three figures above are their sums.
   std::uint64_t disk_bytes = 0;  // The files of the directory, without its backups.
   std::uint64_t room_bytes = 0;  // By how much the files may still grow.
   std::uint64_t memory_limit_bytes = 0;

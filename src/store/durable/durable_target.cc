@@ -20,7 +20,6 @@
 namespace kvferry::durable {
 namespace {
 
-constexpr std::string_view kOnlyDatabaseError = "ERR kvferry: a durable store has only database 0";
 /// The target charges the memory budget in steps of this size.
 constexpr std::size_t kChargeStepBytes = std::size_t{256} << 10;
 
@@ -98,12 +97,8 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   void send(call::Call& call, const redis::Request& request) {
-    if (request.database != 0 && !is_publication(request.command)) {
-      request::refuse_redis(call, kOnlyDatabaseError);
-      return;
-    }
-    Exchange exchange =
-        redis_exchange(call, Exchange::Kind::Command, request.version, request.bytes);
+    Exchange exchange = redis_exchange(call, Exchange::Kind::Command, request.version,
+                                       request.database, request.bytes);
     exchange.path = path_for(request.command);
     prepare_scripts(request.command, exchange);
     if (!request.is_complete()) {
@@ -119,18 +114,16 @@ class DurableTarget::Core final : private call::BodySink {
 
   void watch(call::Call& call, const redis::Request& request, std::shared_ptr<Watches> watches,
              std::size_t index) {
-    Exchange exchange = redis_exchange(call, Exchange::Kind::Watch, request.version, request.bytes);
+    Exchange exchange = redis_exchange(call, Exchange::Kind::Watch, request.version,
+                                       request.database, request.bytes);
     exchange.watches = std::move(watches);
     exchange.watch_index = index;
     submit(std::move(exchange));
   }
 
   void execute(call::Call& call, const redis::Block& block, std::shared_ptr<Watches> watches) {
-    if (block.database != 0) {
-      request::refuse_redis(call, kOnlyDatabaseError);
-      return;
-    }
-    Exchange exchange = redis_exchange(call, Exchange::Kind::Transaction, block.version, {});
+    Exchange exchange =
+        redis_exchange(call, Exchange::Kind::Transaction, block.version, block.database, {});
     exchange.path = watches == nullptr ? path_for(block) : Path::Executor;
     exchange.command_count = block.commands.size();
     exchange.watches = std::move(watches);
@@ -185,15 +178,20 @@ class DurableTarget::Core final : private call::BodySink {
   }
 
   Exchange redis_exchange(call::Call& call, Exchange::Kind kind, resp::Version version,
-                          std::string_view bytes) const {
+                          std::uint32_t database, std::string_view bytes) const {
     return {.call = &call,
             .kind = kind,
             .version = version,
+            .database = database,
             .request = std::string(bytes),
             .reply_bytes_max = reply_bytes_max()};
   }
 
   void submit(Exchange&& exchange) {
+    if (exchange.database >= base::kStoreDatabases) {
+      request::refuse_redis(*exchange.call, base::kNoDatabaseError);
+      return;
+    }
     if (context_.queued_bytes() > kQueuedBytesMax) {
       refuse_exchange(exchange, "OVERLOAD kvferry: too many requests wait for the durable store",
                       "SERVER_ERROR kvferry: too many requests wait for the durable store\r\n",

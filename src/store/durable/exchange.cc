@@ -18,7 +18,8 @@ bool has_watch_changed(const Watches& watches, Workspace& workspace) {
 void run_watch(Exchange& exchange, Workspace& workspace) {
   Watches& watches = *exchange.watches;
   watches.by_command.resize(std::max(watches.by_command.size(), exchange.watch_index + 1));
-  watches.by_command[exchange.watch_index] = workspace.watch_keys(exchange.request);
+  watches.by_command[exchange.watch_index] =
+      workspace.watch_keys(exchange.request, exchange.database);
   watches.has_failed = watches.has_failed || workspace.has_fault();
   exchange.reply = "+OK\r\n";
 }
@@ -26,10 +27,11 @@ void run_watch(Exchange& exchange, Workspace& workspace) {
 script::Caller begin_scripts(Exchange& exchange, script::TransactionBudget& budget) {
   Exchange::Scripts* const scripts = exchange.scripts.get();
   if (scripts == nullptr) {
-    return {.version = exchange.version};
+    return {.database = exchange.database, .version = exchange.version};
   }
   scripts->messages.clear();
-  return {.version = exchange.version,
+  return {.database = exchange.database,
+          .version = exchange.version,
           .rules = scripts->rules,
           .subscriptions = scripts->subscriptions.get(),
           .messages = &scripts->messages,
@@ -49,7 +51,7 @@ void run_commands(Exchange& exchange, Workspace& workspace) {
     reply.array(exchange.command_count);
   }
   script::TransactionBudget budget;
-  const script::Caller caller = begin_scripts(exchange, budget);
+  script::Caller caller = begin_scripts(exchange, budget);
   auto publication = exchange.publications.begin();
   bool is_refused = false;
   std::size_t at = 0;

@@ -49,6 +49,7 @@ struct Exchange {
   Kind kind = Kind::Memcached;
   Path path = Path::Executor;  // Any other means that the request is expected only to read.
   resp::Version version = resp::Version::Two;
+  std::uint32_t database = 0;
   std::string request{};
   std::size_t command_count = 1;
   std::size_t reply_bytes_max = 0;

@@ -50,11 +50,20 @@ std::string cause_of(const base::Error& error) {
   return is_plain ? cause : "see the server's log";
 }
 
-KeyRange epoch_range(Space space, std::uint32_t first, std::uint32_t end) {
+KeyRange epoch_range(Space space, std::uint32_t database, std::uint32_t first, std::uint32_t end) {
   KeyRange range;
-  encode_space_prefix(space, first, range.begin);
-  encode_space_prefix(space, end, range.end);
+  encode_space_prefix(space, database, first, range.begin);
+  encode_space_prefix(space, database, end, range.end);
   return range;
+}
+
+bool has_uncommitted_flush(const State& state, const State& committed) {
+  for (std::uint32_t number = 0; number < state.database_count(); ++number) {
+    if (state.database(number).epoch != committed.database(number).epoch) {
+      return true;
+    }
+  }
+  return state.record_epoch != committed.record_epoch;
 }
 
 }  // namespace
@@ -109,8 +118,7 @@ void Executor::run() {
 ReadResult Executor::try_read(Job& job) {
   const State& state = workspace_.state();
   const State& committed = storage_->committed();
-  if (refusal_ != nullptr || state.item_epoch != committed.item_epoch ||
-      state.record_epoch != committed.record_epoch ||
+  if (refusal_ != nullptr || has_uncommitted_flush(state, committed) ||
       (!is_idle() && (state.flush_at_ms != 0 || committed.flush_at_ms != 0))) {
     return ReadResult::Declined;
   }
@@ -149,8 +157,8 @@ bool Executor::may_write_blind() {
   // A lone request keeps its lookup, so that the statistics that its client reads next include it.
   // One job of a replica has many requests.
   const bool is_busy = waiting_.size() > 1 || !group_.empty() || shared_.options.is_replica;
-  return is_busy &&
-         workspace_.state().item_bytes >= shared_.options.memory_bytes / kMemoryPerBlindStore;
+  return is_busy && workspace_.state().first.counts.item_bytes >=
+                        shared_.options.memory_bytes / kMemoryPerBlindStore;
 }
 
 void Executor::wait_for_work() {
@@ -273,7 +281,7 @@ void Executor::apply_due_flush(std::int64_t now_ms) {
     Verdict verdict;
     workspace_.begin_job(now_ms);
     workspace_.report_changes(workspace_.policy().on_command_change);
-    workspace_.clear_items();
+    workspace_.clear_items(0);
     end_job(verdict);
   }
 }
@@ -284,15 +292,19 @@ void Executor::sweep_expired() {
   }
   const std::int64_t now_ms = shared_.options.now_ms();
   apply_due_flush(now_ms);
-  if (workspace_.state().expiring_items == 0 || upkeep_.admit({}) == Admission::Later) {
-    return;
-  }
-  Verdict verdict;
-  workspace_.begin_job(now_ms);
-  const Keyspace::Sweep sweep = workspace_.remove_expired(kSweepKeys);
-  unpublished_.expired_items += end_job(verdict) ? sweep.removed : 0;
-  if (sweep.has_more) {
-    next_sweep_ = {};
+  const State& state = workspace_.state();
+  for (std::uint32_t database = 0; database < state.database_count(); ++database) {
+    if (state.database(database).counts.expiring_items == 0 ||
+        upkeep_.admit({}) == Admission::Later) {
+      continue;
+    }
+    Verdict verdict;
+    workspace_.begin_job(now_ms);
+    const Keyspace::Sweep sweep = workspace_.remove_expired(database, kSweepKeys);
+    unpublished_.expired_items += end_job(verdict) ? sweep.removed : 0;
+    if (sweep.has_more) {
+      next_sweep_ = {};
+    }
   }
 }
 
@@ -339,15 +351,19 @@ std::vector<KeyRange> Executor::take_dead_epochs() {
   std::vector<KeyRange> ranges;
   const State& committed = storage_->committed();
   State& state = workspace_.state();
-  if (state.purged_item_epoch < committed.item_epoch) {
-    for (const Space space : {Space::Items, Space::Expiries}) {
-      ranges.push_back(epoch_range(space, state.purged_item_epoch, committed.item_epoch));
+  for (std::uint32_t number = 0; number < committed.database_count(); ++number) {
+    const std::uint32_t live = committed.database(number).epoch;
+    std::uint32_t& purged = state.edit_database(number).purged_epoch;
+    if (purged < live) {
+      for (const Space space : {Space::Items, Space::Expiries}) {
+        ranges.push_back(epoch_range(space, number, purged, live));
+      }
+      purged = live;
     }
-    state.purged_item_epoch = committed.item_epoch;
   }
   if (state.purged_record_epoch < committed.record_epoch) {
     ranges.push_back(
-        epoch_range(Space::Records, state.purged_record_epoch, committed.record_epoch));
+        epoch_range(Space::Records, 0, state.purged_record_epoch, committed.record_epoch));
     state.purged_record_epoch = committed.record_epoch;
   }
   return ranges;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "core/base/instant.h"
-#include "store/cache/key.h"
 #include "store/cache/record.h"
 
 namespace kvferry::durable {
@@ -23,15 +22,13 @@ constexpr std::size_t kVersionSpareBytes = 32;
 constexpr std::size_t kItemKeyPrefixBytes = kSpacePrefixBytes + 6;
 constexpr std::size_t kValueBufferBytesKept = std::size_t{2} << 20;
 
-bool is_valid_key(std::string_view key) {
-  return !key.empty() && key.size() <= store::kKeyBytesMax;
-}
-
 }  // namespace
 
 void Keyspace::reset(const State& state) {
   state_ = state;
-  sweep_from_.clear();
+  for (SweepPlace& sweep : sweeps_) {
+    sweep.from.clear();
+  }
   displaced_items_.reset();
 }
 
@@ -92,14 +89,24 @@ bool Keyspace::begin_write() {
                                     kJobBytesMax + kLargestItemsPerJob * item_bytes_max_) {
     fail(Fault::TooLarge);
   }
-  effect_.demand.bytes += std::exchange(effect_.has_written, true) ? 0 : kCommitOverheadBytes;
+  if (!std::exchange(effect_.has_written, true)) {
+    effect_.demand.bytes += kCommitOverheadBytes + (state_.others.size() * kDatabaseStateBytes);
+  }
   return !has_fault();
+}
+
+bool Keyspace::begin_write(std::string_view key) {
+  if (!base::is_short_name(key)) {
+    state_.others.resize(base::kStoreDatabases - 1);
+  }
+  return begin_write();
 }
 
 void Keyspace::change(std::string_view key, Overlay::Value value, std::size_t spare_bytes) {
   effect_.demand.bytes += kChangeOverheadBytes + key.size() + (value ? value->size() : 0);
-  effect_.demand.adds_data =
-      state_.items > state_before_.items || state_.item_bytes > state_before_.item_bytes;
+  const Counts now = state_.total();
+  const Counts before = state_before_.total();
+  effect_.demand.adds_data = now.items > before.items || now.item_bytes > before.item_bytes;
   effect_.demand.bytes -= overlay_.set(key, value, spare_bytes);
 }
 
@@ -128,8 +135,8 @@ void Keyspace::check(const base::Result<void>& scanned) {
 const std::string& Keyspace::item_key(std::string_view key) {
   const bool is_same =
       item_key_.size() == kItemKeyPrefixBytes + key.size() && item_key_.ends_with(key);
-  if (!is_same || epoch_of(item_key_) != state_.item_epoch) {
-    encode_key(Space::Items, state_.item_epoch, {cursor_of_key(key), key}, item_key_);
+  if (const std::uint32_t epoch = epoch_for(key); !is_same || epoch_of(item_key_) != epoch) {
+    encode_key(Space::Items, epoch, {cursor_of_key(key), key}, item_key_);
   }
   return item_key_;
 }
@@ -152,7 +159,7 @@ std::optional<StoredItem> Keyspace::load(std::string_view key) {
 }
 
 std::optional<Item> Keyspace::find_item(std::string_view key) {
-  if (!is_valid_key(key) || is_flush_due(now_ms_)) {
+  if (is_flush_due(now_ms_) && base::store_database_of(key) == 0) {
     return std::nullopt;
   }
   const std::optional<StoredItem> stored = load(key);
@@ -163,14 +170,19 @@ std::optional<Item> Keyspace::find_item(std::string_view key) {
   return stored ? std::optional(stored->item) : std::nullopt;
 }
 
-std::uint64_t Keyspace::item_count() {
+std::uint64_t Keyspace::item_count(std::optional<std::uint32_t> database) {
   effect_.has_counted_items = true;
+  const std::uint64_t counted =
+      (database ? state_.database(*database).counts : state_.total()).items;
+  if (database.value_or(0) != 0) {
+    return counted;
+  }
   may_write_blind_ = false;  // Each further count would look up the job's blind writes again.
-  if (is_flush_due(now_ms_)) {
-    return 0;
+  if (is_hidden(0)) {
+    return counted - state_.first.counts.items;
   }
   if (state_.is_exact()) {
-    return state_.items;
+    return counted;
   }
   if (!displaced_items_) {
     const base::Result<Counts> displaced = overlay_.displaced(state_);
@@ -180,40 +192,42 @@ std::uint64_t Keyspace::item_count() {
     }
     displaced_items_ = displaced->items;
   }
-  return state_.items - *displaced_items_;
+  return counted - *displaced_items_;
 }
 
 void Keyspace::set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value) {
-  encode_key(Space::Expiries, state_.item_epoch, {static_cast<std::uint64_t>(due_ms), key},
+  encode_key(Space::Expiries, epoch_for(key), {static_cast<std::uint64_t>(due_ms), key},
              other_key_);
   change(other_key_, value);
-  if (value && other_key_ < sweep_from_) {
-    sweep_from_ = other_key_;
+  if (std::string& from = sweeps_[base::store_database_of(key)].from; value && other_key_ < from) {
+    from = other_key_;
   }
 }
 
 /// A key that is in memory is read, which is free. BlindWrites also relies on that.
 bool Keyspace::should_write_blind(std::string_view key, const Item* item) {
-  const bool is_wanted = may_write_blind_ && skips_lookups_;
+  const bool is_wanted = may_write_blind_ && skips_lookups_ && !base::has_database(key);
   return is_wanted && item != nullptr && item->value.size() <= kBlindValueBytesMax &&
          !overlay_.find_recent(item_key(key));
 }
 
 /// Stores `item`, or removes the key if that is null. The value must not lie in the overlay.
-void Keyspace::replace(std::string_view key, const Item* item) {
+/// Returns whether anything has changed.
+bool Keyspace::replace(std::string_view key, const Item* item) {
   const bool is_blind = should_write_blind(key, item);
   const std::optional<StoredItem> old = is_blind ? std::nullopt : load(key);
-  if ((!old && item == nullptr) || !begin_write()) {
-    return;
+  if ((!old && item == nullptr) || !begin_write(key)) {
+    return false;
   }
+  Counts& counts = state_.edit_database(base::store_database_of(key)).counts;
   const std::int64_t old_due_ms = old ? old->due_ms : 0;
   const std::int64_t expiry_ms = item != nullptr ? item->expiry_ms : 0;
   const bool keeps_due = old_due_ms > now_ms_ && old_due_ms <= expiry_ms;
   const std::int64_t due_ms = keeps_due ? old_due_ms : expiry_ms;
   version_.clear();
   if (old) {
-    --state_.items;
-    state_.item_bytes -= key.size() + old->item.value.size();
+    --counts.items;
+    counts.item_bytes -= key.size() + old->item.value.size();
     version_.assign(version_in(*old));
   }
   StoredItem stored{.item = item != nullptr ? *item : Item{}, .due_ms = due_ms};
@@ -222,8 +236,8 @@ void Keyspace::replace(std::string_view key, const Item* item) {
   }
   if (item != nullptr) {
     effect_.demand.stores_value = true;
-    ++state_.items;
-    state_.item_bytes += key.size() + item->value.size();
+    ++counts.items;
+    counts.item_bytes += key.size() + item->value.size();
     encode_item(stored, value_);
   }
   change(item_key_, item != nullptr ? Overlay::Value(value_) : std::nullopt,
@@ -236,18 +250,19 @@ void Keyspace::replace(std::string_view key, const Item* item) {
     }
   }
   if (old_due_ms != due_ms && old_due_ms != 0) {
-    --state_.expiring_items;
+    --counts.expiring_items;
     set_expiry_key(old_due_ms, key, std::nullopt);
   }
   if (old_due_ms != due_ms && due_ms != 0) {
-    ++state_.expiring_items;
+    ++counts.expiring_items;
     set_expiry_key(due_ms, key, "");
   }
+  return true;
 }
 
 bool Keyspace::put_item(std::string_view key, const Item& item) {
   const std::size_t item_bytes = store::Record::kHeadBytes + key.size() + item.value.size();
-  if (!is_valid_key(key) || item_bytes > item_bytes_max_) {
+  if (!base::is_store_name(key) || item_bytes > item_bytes_max_) {
     return false;
   }
   if (peer_item_bytes_max_ != 0 && item_bytes > peer_item_bytes_max_) [[unlikely]] {
@@ -274,13 +289,8 @@ bool Keyspace::put_item(std::string_view key, const Item& item) {
 }
 
 void Keyspace::remove_item(std::string_view key) {
-  if (!is_valid_key(key)) {
-    return;
-  }
   plain_key_.assign(key);
-  const std::uint64_t items_before = state_.items;
-  replace(plain_key_, nullptr);
-  if (state_.items != items_before) {
+  if (replace(plain_key_, nullptr)) {
     note_change(plain_key_);
   }
 }
@@ -298,7 +308,7 @@ void Keyspace::note_change(std::string_view key) {
   report_change(key);
 }
 
-void Keyspace::report_change(std::string_view key) {
+void Keyspace::report_change(std::optional<std::string_view> key) {
   if (change_hook_ && *change_hook_ != nullptr) {
     (*change_hook_)(*this, key);
   } else if (change_hook_) {
@@ -306,13 +316,13 @@ void Keyspace::report_change(std::string_view key) {
   }
 }
 
-std::uint64_t Keyspace::scan_items(std::uint64_t cursor, std::size_t count,
+std::uint64_t Keyspace::scan_items(std::uint32_t database, std::uint64_t cursor, std::size_t count,
                                    const ItemVisitor& visit) {
-  if (cursor >= kCursorEnd || is_flush_due(now_ms_)) {
+  if (cursor >= kCursorEnd || is_hidden(database)) {
     return 0;
   }
   KeyRange range;
-  encode_key(Space::Items, state_.item_epoch, {.position = cursor}, range.begin);
+  encode_bound(Space::Items, database, state_.database(database).epoch, cursor, range.begin);
   range.end = end_of_prefix(range.begin.substr(0, kSpacePrefixBytes));
   std::size_t seen = 0;
   std::uint64_t next = 0;
@@ -338,35 +348,40 @@ std::uint64_t Keyspace::scan_items(std::uint64_t cursor, std::size_t count,
   return next;
 }
 
-void Keyspace::clear_items() {
+void Keyspace::clear_items(std::optional<std::uint32_t> database) {
   if (!begin_write()) {
     return;
   }
-  state_.item_epoch += state_.items != 0 ? 1U : 0U;
-  state_.items = 0;
-  state_.expiring_items = 0;
-  state_.item_bytes = 0;
-  state_.flush_at_ms = 0;
-  state_.has_versioned_items = false;
-  state_.provisional_since = 0;
-  report_change({});
+  for (std::uint32_t number = 0; number < state_.database_count(); ++number) {
+    if (DatabaseState& each = state_.edit_database(number); database.value_or(number) == number) {
+      each.epoch += std::exchange(each.counts, {}).items != 0 ? 1U : 0U;
+    }
+  }
+  if (database.value_or(0) == 0) {
+    state_.flush_at_ms = 0;
+    state_.provisional_since = 0;
+  }
+  state_.has_versioned_items = state_.has_versioned_items && state_.total().items != 0;
+  report_change(std::nullopt);
 }
 
 void Keyspace::clear_items_at(std::int64_t at_ms) {
   if (at_ms <= now_ms_) {
-    clear_items();
+    clear_items(0);
   } else if (begin_write()) {
     state_.flush_at_ms = at_ms;
   }
 }
 
-Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
+Keyspace::Sweep Keyspace::remove_expired(std::uint32_t database, std::size_t count) {
+  SweepPlace& place = sweeps_[database];
+  const std::uint32_t epoch = state_.database(database).epoch;
   KeyRange range;
-  encode_space_prefix(Space::Expiries, state_.item_epoch, range.begin);
-  range.begin = std::max(range.begin, sweep_from_);
-  encode_key(Space::Expiries, state_.item_epoch,
-             {.position = static_cast<std::uint64_t>(now_ms_) + 1}, range.end);
-  count = std::min(count, std::exchange(sound_sweep_keys_, count));
+  encode_space_prefix(Space::Expiries, database, epoch, range.begin);
+  range.begin = std::max(range.begin, place.from);
+  encode_bound(Space::Expiries, database, epoch, static_cast<std::uint64_t>(now_ms_) + 1,
+               range.end);
+  count = std::min(count, std::exchange(place.sound_keys, count));
   std::vector<std::string> due;
   scan(range, [&](std::string_view key, std::string_view /*value*/) {
     due.emplace_back(key);
@@ -374,20 +389,20 @@ Keyspace::Sweep Keyspace::remove_expired(std::size_t count) {
   });
   Sweep sweep{.has_more = due.size() == count};
   if (!sweep.has_more) {
-    sweep_from_ = std::max(range.begin, range.end);
+    place.from = std::max(range.begin, range.end);
   }
   for (std::size_t i = 0; i < due.size() && !has_fault(); ++i) {
     sweep.removed += sweep_key(due[i]) ? 1U : 0U;
     if (has_fault() && i > 0) {
       // The job is rolled back. The next sweep repeats only the keys before the faulty one, and the
       // sweep after that skips the faulty key.
-      sound_sweep_keys_ = i;
-      sweep_from_ = due.front();
+      place.sound_keys = i;
+      place.from = due.front();
       return {.removed = 0, .has_more = true};
     }
     const bool is_full = overlay_.growth_bytes() - growth_before_bytes_ > kSweepBytesMax;
     if (has_fault() || is_full || (sweep.has_more && i + 1 == due.size())) {
-      sweep_from_ = due[i] + '\0';
+      place.from = due[i] + '\0';
       return {.removed = sweep.removed, .has_more = true};
     }
   }
@@ -445,7 +460,7 @@ void Keyspace::forget_unwatched_keys() {
 }
 
 const std::string& Keyspace::record_key(std::string_view key) {
-  encode_space_prefix(Space::Records, state_.record_epoch, other_key_);
+  encode_space_prefix(Space::Records, 0, state_.record_epoch, other_key_);
   return other_key_.append(key);
 }
 

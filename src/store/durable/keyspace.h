@@ -10,6 +10,7 @@
 // Threads: one at a time.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -75,7 +76,7 @@ class Keyspace : public Transaction {
   /// Treats the changes of this job as Policy::on_command_change describes.
   void report_changes(ChangeHook hook) noexcept { change_hook_ = hook; }
 
-  /// Removes all items at `at_ms`, in place of any earlier such order.
+  /// Empties database 0 at `at_ms`, in place of any earlier such order.
   void clear_items_at(std::int64_t at_ms);
   bool is_flush_due(std::int64_t now_ms) const noexcept {
     return state_.flush_at_ms != 0 && state_.flush_at_ms <= now_ms;
@@ -85,7 +86,7 @@ class Keyspace : public Transaction {
     bool has_more = false;
   };
   /// Looks at up to `count` keys of the expiry index, and removes the items that have expired.
-  Sweep remove_expired(std::size_t count);
+  Sweep remove_expired(std::uint32_t database, std::size_t count);
   std::uint64_t stored_items() const noexcept { return stored_items_; }
 
   /// Notes the state of `key` for WATCH. Its changes are counted while the result exists.
@@ -109,9 +110,10 @@ class Keyspace : public Transaction {
   std::optional<Item> find_item(std::string_view key) final;
   bool put_item(std::string_view key, const Item& item) final;
   void remove_item(std::string_view key) final;
-  std::uint64_t scan_items(std::uint64_t cursor, std::size_t count, const ItemVisitor& visit) final;
-  std::uint64_t item_count() final;
-  void clear_items() final;
+  std::uint64_t scan_items(std::uint32_t database, std::uint64_t cursor, std::size_t count,
+                           const ItemVisitor& visit) final;
+  std::uint64_t item_count(std::optional<std::uint32_t> database) final;
+  void clear_items(std::optional<std::uint32_t> database) final;
   std::optional<std::string_view> find_version(std::string_view key) final;
   void set_version(std::string_view key, std::string_view version) final;
   void scan_versions(std::uint32_t first, std::uint32_t last, const RecordVisitor& visit) final;
@@ -130,7 +132,15 @@ class Keyspace : public Transaction {
   bool has_expired(const Item& item) const noexcept {
     return item.expiry_ms != 0 && item.expiry_ms <= now_ms_;
   }
+  bool is_hidden(std::uint32_t database) const noexcept {
+    return is_flush_due(now_ms_) && database == 0;
+  }
+  std::uint32_t epoch_for(std::string_view key) const noexcept {
+    return state_.database(base::store_database_of(key)).epoch;
+  }
   bool begin_write();
+  /// Also raises the layout if `key` needs that.
+  bool begin_write(std::string_view key);
   void change(std::string_view key, Overlay::Value value, std::size_t spare_bytes = 0);
   void check(const base::Result<void>& scanned);
   const std::string& item_key(std::string_view key);
@@ -138,11 +148,11 @@ class Keyspace : public Transaction {
   Overlay::Value read(std::string_view key);
   void scan(const KeyRange& range, const PairVisitor& visit);
   std::optional<StoredItem> load(std::string_view key);
-  void replace(std::string_view key, const Item* item);
+  bool replace(std::string_view key, const Item* item);
   void set_expiry_key(std::int64_t due_ms, std::string_view key, Overlay::Value value);
   bool sweep_key(std::string_view index_key);
   void note_change(std::string_view key);
-  void report_change(std::string_view key);
+  void report_change(std::optional<std::string_view> key);
   const std::string& record_key(std::string_view key);
   const std::string& version_key(std::string_view key);
   std::string_view version_in(const StoredItem& stored) const noexcept;
@@ -153,8 +163,11 @@ class Keyspace : public Transaction {
   State state_;
   bool is_writable_ = false;
   std::uint64_t stored_items_ = 0;
-  std::string sweep_from_;                   // No key of the expiry index lies below it.
-  std::size_t sound_sweep_keys_ = SIZE_MAX;  // The next sweep looks at no more keys.
+  struct SweepPlace {
+    std::string from{};                 // No key of the expiry index lies below it.
+    std::size_t sound_keys = SIZE_MAX;  // The next sweep looks at no more keys.
+  };
+  std::array<SweepPlace, base::kStoreDatabases> sweeps_;
   std::map<std::string, std::weak_ptr<std::uint64_t>, std::less<>> watched_;
   /// The items that `state_` counts although blind writes have replaced them, if that is known.
   std::optional<std::uint64_t> displaced_items_;

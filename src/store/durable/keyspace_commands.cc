@@ -4,6 +4,7 @@
 #include <array>
 #include <fmt/format.h>
 #include <iterator>
+#include <optional>
 #include <random>
 #include <vector>
 
@@ -16,7 +17,6 @@
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/resp/glob.h"
 #include "core/watch/streams.h"
-#include "store/cache/key.h"
 #include "store/local/redis/scan_options.h"
 #include "store/local/redis/store_commands.h"
 #include "store/local/store_events.h"
@@ -34,18 +34,21 @@ constexpr std::int64_t kScanItemsMax = 100'000;
 constexpr std::size_t kRandomKeyCandidates = 8;
 
 struct MatchingKeys {
+  std::uint32_t database = 0;
   std::vector<std::string> keys{};
   std::size_t bytes = 0;
 
   std::uint64_t add_page(Keyspace& keyspace, std::uint64_t cursor,
                          const local::ScanOptions& options) {
     const auto count = static_cast<std::size_t>(std::min(options.count, kScanItemsMax));
-    return keyspace.scan_items(cursor, count, [&](std::string_view key, const Item& /*item*/) {
-      if (options.has_strings && resp::matches_glob(options.pattern, key)) {
-        keys.emplace_back(key);
-        bytes += sizeof(std::string) + key.size();
-      }
-    });
+    return keyspace.scan_items(
+        database, cursor, count, [&](std::string_view name, const Item& /*item*/) {
+          const std::string_view key = base::plain_key_of(name);
+          if (options.has_strings && resp::matches_glob(options.pattern, key)) {
+            keys.emplace_back(key);
+            bytes += sizeof(std::string) + key.size();
+          }
+        });
   }
   void write(resp::ReplyWriter& reply) const {
     reply.array(keys.size());
@@ -55,7 +58,8 @@ struct MatchingKeys {
   }
 };
 
-void run_scan(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
+void run_scan(Keyspace& keyspace, std::uint32_t database, CommandArgs args,
+              resp::ReplyWriter& reply) {
   std::uint64_t cursor = 0;
   local::ScanOptions options;
   const std::string_view error = base::read_number(args[1], cursor)
@@ -65,15 +69,16 @@ void run_scan(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
     reply.error(error);
     return;
   }
-  MatchingKeys found;
+  MatchingKeys found{.database = database};
   cursor = found.add_page(keyspace, cursor, options);
   reply.array(2);
   reply.bulk(std::to_string(cursor));
   found.write(reply);
 }
 
-void run_keys(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
-  MatchingKeys found;
+void run_keys(Keyspace& keyspace, std::uint32_t database, CommandArgs args,
+              resp::ReplyWriter& reply) {
+  MatchingKeys found{.database = database};
   std::uint64_t cursor = 0;
   do {
     cursor = found.add_page(keyspace, cursor, {.count = kPageItems, .pattern = args[1]});
@@ -86,9 +91,9 @@ void run_keys(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
   found.write(reply);
 }
 
-void run_random_key(Keyspace& keyspace, resp::ReplyWriter& reply) {
+void run_random_key(Keyspace& keyspace, std::uint32_t database, resp::ReplyWriter& reply) {
   thread_local std::mt19937_64 random{std::random_device()()};
-  MatchingKeys found;
+  MatchingKeys found{.database = database};
   for (std::uint64_t cursor : {random() % kCursorEnd, std::uint64_t{0}}) {
     while (found.keys.size() < kRandomKeyCandidates) {
       cursor = found.add_page(keyspace, cursor, {.count = kRandomKeyCandidates});
@@ -104,18 +109,19 @@ void run_random_key(Keyspace& keyspace, resp::ReplyWriter& reply) {
   }
 }
 
-void run_flush(Keyspace& keyspace, CommandArgs args, resp::ReplyWriter& reply) {
+void run_flush(Keyspace& keyspace, std::optional<std::uint32_t> database, CommandArgs args,
+               resp::ReplyWriter& reply) {
   if (args.size() > 2 ||
       (args.size() == 2 && !local::is_word(args[1], "async") && !local::is_word(args[1], "sync"))) {
     reply.error(local::kSyntaxError);
     return;
   }
-  keyspace.clear_items();
+  keyspace.clear_items(database);
   reply.simple("OK");
 }
 
 void append_key_line(std::string_view key, const Item& item, std::string& out) {
-  std::array<char, memcache::encoded_base64_bytes(store::kKeyBytesMax)> encoded{};
+  std::array<char, memcache::encoded_base64_bytes(base::kShortKeyBytesMax)> encoded{};
   out.append("mg ").append(item.is_base64_key ? memcache::encode_base64_key(key, encoded) : key);
   out.append(item.is_base64_key ? " b\r\n" : "\r\n");
 }
@@ -135,17 +141,18 @@ void append_meta_line(std::string_view key, const Item& item, std::int64_t now_m
 }  // namespace
 
 bool run_keyspace_command(Keyspace& keyspace, const redis::Command& command, CommandArgs args,
-                          resp::ReplyWriter& reply) {
+                          std::uint32_t database, resp::ReplyWriter& reply) {
   if (command.id == redis::Id::Scan) {
-    run_scan(keyspace, args, reply);
+    run_scan(keyspace, database, args, reply);
   } else if (command.id == redis::Id::Keys) {
-    run_keys(keyspace, args, reply);
+    run_keys(keyspace, database, args, reply);
   } else if (command.id == redis::Id::Dbsize) {
-    reply.integer(static_cast<std::int64_t>(keyspace.item_count()));
+    reply.integer(static_cast<std::int64_t>(keyspace.item_count(database)));
   } else if (command.id == redis::Id::Randomkey) {
-    run_random_key(keyspace, reply);
+    run_random_key(keyspace, database, reply);
   } else if (command.has(redis::Trait::Flushes)) {
-    run_flush(keyspace, args, reply);
+    run_flush(keyspace, command.id == redis::Id::Flushall ? std::nullopt : std::optional(database),
+              args, reply);
   } else {
     return false;
   }
@@ -166,7 +173,10 @@ std::string_view run_flush_all(Keyspace& keyspace, const memcache::Request& requ
 std::uint64_t dump_page(Keyspace& keyspace, const memcache::Request& request, std::uint64_t cursor,
                         std::string& reply) {
   const bool is_meta = memcache::token_at(request.line_text(), 1) == "metadump";
-  cursor = keyspace.scan_items(cursor, kPageItems, [&](std::string_view key, const Item& item) {
+  cursor = keyspace.scan_items(0, cursor, kPageItems, [&](std::string_view key, const Item& item) {
+    if (!base::is_short_name(key)) {
+      return;
+    }
     if (is_meta) {
       append_meta_line(key, item, keyspace.now_ms(), reply);
     } else {

@@ -19,7 +19,8 @@ namespace kvferry::durable {
 /// Runs SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHALL or FLUSHDB, whose arity has been checked. Returns
 /// false, and does nothing, for any other command.
 bool run_keyspace_command(Keyspace& keyspace, const redis::Command& command,
-                          std::span<const std::string_view> args, resp::ReplyWriter& reply);
+                          std::span<const std::string_view> args, std::uint32_t database,
+                          resp::ReplyWriter& reply);
 
 /// Runs memcached's flush_all, and returns its reply.
 std::string_view run_flush_all(Keyspace& keyspace, const memcache::Request& request);

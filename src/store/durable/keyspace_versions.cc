@@ -19,10 +19,12 @@ namespace {
 /// the value.
 constexpr std::size_t kVersionedValueBytesMax = std::size_t{4} << 10;
 
-KeyRange items_of_segments(std::uint32_t epoch, std::uint32_t first, std::uint32_t last) {
+KeyRange items_of_segments(const State& state, std::uint32_t database, std::uint32_t first,
+                           std::uint32_t last) {
+  const std::uint32_t epoch = state.database(database).epoch;
   KeyRange range;
-  encode_key(Space::Items, epoch, {.position = first * kCursorsPerSegment}, range.begin);
-  encode_key(Space::Items, epoch, {.position = last * kCursorsPerSegment}, range.end);
+  encode_bound(Space::Items, database, epoch, first * kCursorsPerSegment, range.begin);
+  encode_bound(Space::Items, database, epoch, last * kCursorsPerSegment, range.end);
   range.end = end_of_prefix(range.end.substr(0, kSpacePrefixBytes + kSegmentBytes));
   return range;
 }
@@ -75,7 +77,7 @@ void Keyspace::set_version(std::string_view key, std::string_view version) {
   plain_key_.assign(key);
   version_.assign(version);
   std::optional<StoredItem> stored = load(plain_key_);
-  if (!begin_write()) {
+  if (!begin_write(plain_key_)) {
     return;
   }
   const bool had_version = stored && !std::exchange(stored->version, {}).empty();
@@ -109,7 +111,11 @@ void Keyspace::scan_versions(std::uint32_t first, std::uint32_t last, const Reco
     }
     return true;
   };
-  check(overlay_.scan_recent(items_of_segments(state_.item_epoch, first, last), note_item));
+  for (std::uint32_t database = 0; database < state_.database_count(); ++database) {
+    if (state_.database(database).counts.items != 0) {
+      check(overlay_.scan_recent(items_of_segments(state_, database, first, last), note_item));
+    }
+  }
   bool goes_on = !has_fault();
   for (auto each = recent.begin(); goes_on && each != recent.end(); ++each) {
     goes_on = visit(each->first, each->second);
@@ -125,20 +131,23 @@ void Keyspace::scan_versions(std::uint32_t first, std::uint32_t last, const Reco
 
 void Keyspace::scan_segments(std::uint32_t first, std::uint32_t last, const SegmentVisitor& visit) {
   KVF_CHECK(first <= last && last < kCursorEnd / kCursorsPerSegment);
-  if (is_flush_due(now_ms_)) {
-    return;
+  bool goes_on = true;
+  const auto pass_item = [&](std::string_view key, std::string_view value) {
+    const std::optional<KeyParts> parts = parse_key(Space::Items, key);
+    const std::optional<StoredItem> stored = parse_item(value);
+    if (!parts || !stored) {
+      fail(Fault::Unreadable, "an item is malformed");
+      return false;
+    }
+    goes_on = visit(parts->key, stored->item,
+                    has_expired(stored->item) ? std::string_view() : version_in(*stored));
+    return goes_on;
+  };
+  for (std::uint32_t database = 0; goes_on && database < state_.database_count(); ++database) {
+    if (state_.database(database).counts.items != 0 && !is_hidden(database)) {
+      scan(items_of_segments(state_, database, first, last), pass_item);
+    }
   }
-  scan(items_of_segments(state_.item_epoch, first, last),
-       [&](std::string_view key, std::string_view value) {
-         const std::optional<KeyParts> parts = parse_key(Space::Items, key);
-         const std::optional<StoredItem> stored = parse_item(value);
-         if (!parts || !stored) {
-           fail(Fault::Unreadable, "an item is malformed");
-           return false;
-         }
-         return visit(parts->key, stored->item,
-                      has_expired(stored->item) ? std::string_view() : version_in(*stored));
-       });
 }
 
 }  // namespace kvferry::durable

@@ -66,6 +66,48 @@ std::size_t position_bytes(Space space) {
   return space == Space::Items ? kHashBytes : kTimeBytes;
 }
 
+char letter_of(Space space, std::uint32_t database) {
+  const unsigned char before_first = space == Space::Items ? 'A' : '0';
+  return database == 0 ? static_cast<char>(space) : static_cast<char>(before_first + database);
+}
+
+/// Appends the databases that have been used.
+void append_other_databases(const State& state, std::string& out) {
+  for (std::uint32_t number = 1; number < state.database_count(); ++number) {
+    if (const DatabaseState database = state.database(number); database != DatabaseState{}) {
+      append_number(number, 1, out);
+      const auto& [items, expiring_items, item_bytes] = database.counts;
+      for (const std::uint64_t count : {items, expiring_items, item_bytes}) {
+        append_number(count, sizeof(count), out);
+      }
+      append_number(database.epoch, sizeof(database.epoch), out);
+      append_number(database.purged_epoch, sizeof(database.purged_epoch), out);
+    }
+  }
+  append_number(0, 1, out);
+}
+
+bool take_other_databases(NumberReader& reader, State& state) {
+  state.others.resize(base::kStoreDatabases - 1);
+  for (std::uint32_t last = 0;;) {
+    const auto number = reader.take<std::uint32_t>(1);
+    if (number <= last || number >= state.database_count()) {
+      return number == 0;
+    }
+    last = number;
+    DatabaseState& database = state.edit_database(number);
+    auto& [items, expiring_items, item_bytes] = database.counts;
+    for (std::uint64_t* const count : {&items, &expiring_items, &item_bytes}) {
+      *count = reader.take<std::uint64_t>();
+    }
+    database.epoch = reader.take<std::uint32_t>();
+    database.purged_epoch = reader.take<std::uint32_t>();
+    if (database == DatabaseState{} || database.purged_epoch > database.epoch) {
+      return false;
+    }
+  }
+}
+
 unsigned marks_of(const StoredItem& stored) {
   const Item& item = stored.item;
   return (item.client_flags != 0 ? kHasClientFlags : 0) | (item.expiry_ms != 0 ? kHasExpiry : 0) |
@@ -75,20 +117,26 @@ unsigned marks_of(const StoredItem& stored) {
 
 }  // namespace
 
-void encode_space_prefix(Space space, std::uint32_t epoch, std::string& out) {
+void encode_space_prefix(Space space, std::uint32_t database, std::uint32_t epoch,
+                         std::string& out) {
   out.clear();
-  out.push_back(static_cast<char>(space));
+  out.push_back(letter_of(space, database));
   append_number(epoch, sizeof(epoch), out);
 }
 
+void encode_bound(Space space, std::uint32_t database, std::uint32_t epoch, std::uint64_t position,
+                  std::string& out) {
+  encode_space_prefix(space, database, epoch, out);
+  append_number(position, position_bytes(space), out);
+}
+
 void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::string& out) {
-  encode_space_prefix(space, epoch, out);
-  append_number(parts.position, position_bytes(space), out);
+  encode_bound(space, base::store_database_of(parts.key), epoch, parts.position, out);
   out.append(parts.key);
 }
 
 void encode_version_key(std::uint32_t epoch, const KeyParts& parts, std::string& out) {
-  encode_space_prefix(Space::Records, epoch, out);
+  encode_space_prefix(Space::Records, 0, epoch, out);
   out.push_back(kVersionRecordLetter);
   append_number(parts.position / kCursorsPerSegment, kSegmentBytes, out);
   out.append(parts.key);
@@ -134,20 +182,23 @@ void encode_item(const StoredItem& stored, std::string& out) {
 
 std::string encode_state(const State& state) {
   std::string out;
-  for (const std::uint64_t number :
-       {state.commit_number, state.last_cas, state.items, state.expiring_items, state.item_bytes,
-        static_cast<std::uint64_t>(state.flush_at_ms)}) {
+  const auto& [items, expiring_items, item_bytes] = state.first.counts;
+  for (const std::uint64_t number : {state.commit_number, state.last_cas, items, expiring_items,
+                                     item_bytes, static_cast<std::uint64_t>(state.flush_at_ms)}) {
     append_number(number, sizeof(number), out);
   }
-  for (const std::uint32_t epoch :
-       {state.item_epoch, state.record_epoch, state.purged_item_epoch, state.purged_record_epoch}) {
+  for (const std::uint32_t epoch : {state.first.epoch, state.record_epoch, state.first.purged_epoch,
+                                    state.purged_record_epoch}) {
     append_number(epoch, sizeof(epoch), out);
   }
   append_number(state.has_records ? 1 : 0, 1, out);
   append_number(state.is_closed ? 1 : 0, 1, out);
-  if (state.needs_layout_3()) {
+  if (state.layout() >= kLayoutWithVersions) {
     append_number(state.has_versioned_items ? 1 : 0, 1, out);
     append_number(state.provisional_since, sizeof(state.provisional_since), out);
+  }
+  if (!state.others.empty()) {
+    append_other_databases(state, out);
   }
   return out;
 }
@@ -168,10 +219,13 @@ std::string encode_marker(std::uint32_t version) {
 
 std::optional<KeyParts> parse_key(Space space, std::string_view bytes) noexcept {
   NumberReader reader(bytes);
-  const bool is_in_space = reader.take<char>() == static_cast<char>(space);
+  const auto letter = reader.take<char>();
   static_cast<void>(reader.take<std::uint32_t>());
   const auto position = reader.take<std::uint64_t>(position_bytes(space));
-  if (!is_in_space || reader.is_short() || reader.rest().empty()) {
+  // A key with the mark of a database lies in database 0 if an earlier release has stored it.
+  const bool is_in_space = letter == letter_of(space, 0) ||
+                           letter == letter_of(space, base::store_database_of(reader.rest()));
+  if (!is_in_space || reader.is_short()) {
     return std::nullopt;
   }
   return KeyParts{.position = position, .key = reader.rest()};
@@ -210,13 +264,14 @@ std::optional<StoredItem> parse_item(std::string_view bytes) noexcept {
 std::optional<State> parse_state(std::string_view bytes) noexcept {
   NumberReader reader(bytes);
   State state;
-  for (std::uint64_t* const number : {&state.commit_number, &state.last_cas, &state.items,
-                                      &state.expiring_items, &state.item_bytes}) {
+  auto& [items, expiring_items, item_bytes] = state.first.counts;
+  for (std::uint64_t* const number :
+       {&state.commit_number, &state.last_cas, &items, &expiring_items, &item_bytes}) {
     *number = reader.take<std::uint64_t>();
   }
   state.flush_at_ms = reader.take<std::int64_t>();
-  for (std::uint32_t* const epoch : {&state.item_epoch, &state.record_epoch,
-                                     &state.purged_item_epoch, &state.purged_record_epoch}) {
+  for (std::uint32_t* const epoch : {&state.first.epoch, &state.record_epoch,
+                                     &state.first.purged_epoch, &state.purged_record_epoch}) {
     *epoch = reader.take<std::uint32_t>();
   }
   const auto records = reader.take<unsigned>(1);
@@ -227,12 +282,13 @@ std::optional<State> parse_state(std::string_view bytes) noexcept {
     const auto versioned = reader.take<unsigned>(1);
     state.has_versioned_items = versioned == 1;
     state.provisional_since = reader.take<std::uint64_t>();
-    if (versioned > 1 || !state.needs_layout_3()) {
+    const bool has_good_end = reader.rest().empty() || take_other_databases(reader, state);
+    if (versioned > 1 || !has_good_end || state.layout() < kLayoutWithVersions) {
       return std::nullopt;
     }
   }
   if (reader.is_short() || !reader.rest().empty() || (records | closed) > 1 ||
-      state.flush_at_ms < 0 || state.purged_item_epoch > state.item_epoch ||
+      state.flush_at_ms < 0 || state.first.purged_epoch > state.first.epoch ||
       state.purged_record_epoch > state.record_epoch) {
     return std::nullopt;
   }

@@ -14,26 +14,33 @@
 // and serves as the cursor of a scan. A flush starts a new epoch, which hides all older keys. `due`
 // is at most `expiry`, so a write that postpones an expiry leaves the 'x' key alone.
 //
+// `key` is a name (core/base/store_keys.h). Each database has its own epochs. For a database N
+// above 0, the first byte is 'A' + N in place of 'i', and '0' + N in place of 'x'.
+//
 // Items belong to clients, and records are pairs of bytes that only the database's jobs see. The
 // version in an item counts only while the records have the epoch that it names.
 //
 // Threads: pure functions.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "core/base/store_keys.h"
 #include "store/durable/item.h"
 
 namespace kvferry::durable {
 
-inline constexpr std::uint32_t kLayoutVersion = 3;
-/// Layout 2 adds the journal, and layout 3 adds versions in items and provisional counts. A
-/// directory is marked with the lowest layout that describes it, so that an earlier kvferry can
-/// open it.
+inline constexpr std::uint32_t kLayoutVersion = 4;
+/// Layout 2 adds the journal, layout 3 versions in items and provisional counts, and layout 4 names
+/// that are not short. A directory is marked with the lowest layout that describes it, so that an
+/// earlier kvferry can open it.
+inline constexpr std::uint32_t kLayoutWithVersions = 3;
 inline constexpr std::uint32_t kLayoutWithJournal = 2;
 inline constexpr std::uint32_t kLayoutWithoutJournal = 1;
 
@@ -66,34 +73,79 @@ struct Counts {
   friend bool operator==(const Counts&, const Counts&) = default;
 };
 
+using DatabaseCounts = std::array<Counts, base::kStoreDatabases>;
+
+inline Counts total_of(const DatabaseCounts& databases) noexcept {
+  Counts sum;
+  for (const Counts& counts : databases) {
+    sum += counts;
+  }
+  return sum;
+}
+
 /// The items that the blind writes in the tables have replaced. See settlement.h.
 struct Displaced {
   std::uint64_t provisional_since = 0;  // It corrects only a State with the same number.
   Counts counts{};
 };
 
+struct DatabaseState {
+  Counts counts{};
+  std::uint32_t epoch = 0;
+  std::uint32_t purged_epoch = 0;  // The keys of all epochs below it have been deleted.
+
+  friend bool operator==(const DatabaseState&, const DatabaseState&) = default;
+};
+/// One DatabaseState with its number takes this much in a stored State.
+inline constexpr std::size_t kDatabaseStateBytes = 33;
+
 /// What every commit stores besides its changes.
 struct State {
   std::uint64_t commit_number = 0;
   std::uint64_t last_cas = 0;
-  std::uint64_t items = 0;
-  std::uint64_t expiring_items = 0;
-  std::uint64_t item_bytes = 0;
+  DatabaseState first{};  // Database 0. Only it has blind writes and delayed flushes.
+  /// The databases from 1 on. They exist, and the layout is 4, once a name that is not short has
+  /// been stored.
+  std::vector<DatabaseState> others{};
   std::int64_t flush_at_ms = 0;  // The time of a delayed flush, or 0.
-  std::uint32_t item_epoch = 0;
   std::uint32_t record_epoch = 0;
-  // The keys of all epochs below these have been deleted.
-  std::uint32_t purged_item_epoch = 0;
   std::uint32_t purged_record_epoch = 0;
   bool has_records = false;  // A record has been stored in this epoch.
   bool is_closed = true;     // The last commit of an orderly close sets it.
-  // These two are stored only if one is set, which needs layout 3.
-  bool has_versioned_items = false;  // An item of this epoch may carry a version.
+  // These two are stored only if one is set, which needs layout 3, or in layout 4.
+  bool has_versioned_items = false;  // A present item may carry a version.
   /// The first commit whose counts include items that blind writes have replaced, or 0.
   std::uint64_t provisional_since = 0;
 
+  std::uint32_t database_count() const noexcept {
+    return static_cast<std::uint32_t>(others.size()) + 1;
+  }
+  /// A database that does not exist yet is empty.
+  DatabaseState database(std::uint32_t number) const noexcept {
+    if (number == 0) {
+      return first;
+    }
+    return number < database_count() ? others[number - 1] : DatabaseState{};
+  }
+  /// REQUIRES: `number` is below database_count().
+  DatabaseState& edit_database(std::uint32_t number) noexcept {
+    return number == 0 ? first : others[number - 1];
+  }
+  Counts total() const noexcept {
+    Counts sum = first.counts;
+    for (const DatabaseState& other : others) {
+      sum += other.counts;
+    }
+    return sum;
+  }
   bool is_exact() const noexcept { return provisional_since == 0; }
-  bool needs_layout_3() const noexcept { return has_versioned_items || !is_exact(); }
+  /// Returns the lowest layout that describes the data, apart from the journal's own format.
+  std::uint32_t layout() const noexcept {
+    if (!others.empty()) {
+      return kLayoutVersion;
+    }
+    return has_versioned_items || !is_exact() ? kLayoutWithVersions : kLayoutWithoutJournal;
+  }
   friend bool operator==(const State&, const State&) = default;
 };
 
@@ -114,8 +166,13 @@ struct KeyParts {
 
 // The functions that take `out` replace its content.
 
-void encode_space_prefix(Space space, std::uint32_t epoch, std::string& out);
-/// With an empty `parts.key`, the result precedes all keys at that position.
+/// Records belong to database 0.
+void encode_space_prefix(Space space, std::uint32_t database, std::uint32_t epoch,
+                         std::string& out);
+/// The result precedes all keys at `position`.
+void encode_bound(Space space, std::uint32_t database, std::uint32_t epoch, std::uint64_t position,
+                  std::string& out);
+/// `epoch` is one of the key's database.
 void encode_key(Space space, std::uint32_t epoch, const KeyParts& parts, std::string& out);
 /// Takes the parts of the item's key.
 void encode_version_key(std::uint32_t epoch, const KeyParts& parts, std::string& out);

@@ -177,7 +177,7 @@ base::Result<Counts> Overlay::displaced(const State& state) const {
   for (const Entry* const entry : blind_) {
     uncommitted.add(*entry, 0);
   }
-  auto more = uncommitted.settle(0, state.item_epoch, *snapshot->layers().tables, reach_);
+  auto more = uncommitted.settle(0, state.first.epoch, *snapshot->layers().tables, reach_);
   if (more) {
     *more += *total;
   }
@@ -348,8 +348,9 @@ void Overlay::revert(const State& committed, const State& dropped) {
       continue;
     }
     // A restored record may be out of date, so the committed item must override it again.
-    if (epoch_of(entry->key()) != committed.item_epoch) {
-      encode_key(Space::Items, committed.item_epoch, *parts, keys.emplace_back());
+    const std::uint32_t item_epoch = committed.database(base::store_database_of(parts->key)).epoch;
+    if (epoch_of(entry->key()) != item_epoch) {
+      encode_key(Space::Items, item_epoch, *parts, keys.emplace_back());
     }
     for (auto epoch = committed.record_epoch; epoch <= dropped.record_epoch; ++epoch) {
       encode_version_key(epoch, *parts, keys.emplace_back());

@@ -140,10 +140,17 @@ void add_to_info(const Database& database, std::size_t begin, std::string& out) 
                     {"keyspace_hits", total(local::StoreCount::GetHits)},
                     {"keyspace_misses", total(local::StoreCount::GetMisses)}},
                    begin, out);
-  insert_info_rows(
-      "Keyspace",
-      {{"db0", fmt::format("keys={},expires={},avg_ttl=0", figures.items, figures.expiring_items)}},
-      begin, out);
+  std::array<std::string, base::kStoreDatabases> names;
+  ReportRows keyspace;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const Counts& counts = figures.databases[i];
+    if (i == 0 || counts.items != 0) {
+      names[i] = fmt::format("db{}", i);
+      keyspace.emplace_back(names[i], fmt::format("keys={},expires={},avg_ttl=0", counts.items,
+                                                  counts.expiring_items));
+    }
+  }
+  insert_info_rows("Keyspace", keyspace, begin, out);
 }
 
 }  // namespace kvferry::durable

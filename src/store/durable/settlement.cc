@@ -27,7 +27,7 @@ void add_version_records(std::span<const Entry* const> entries, const State& sta
 /// A key that the buffer itself has written belongs to a newer item, or is removed already.
 void remove_stale_expiry_keys(const Layers& layers, const State& state, Batch& more) {
   layers.active->blind_writes().visit_expiry_keys([&](std::string_view key) {
-    if (epoch_of(key) >= state.purged_item_epoch && layers.find(key) == nullptr) {
+    if (epoch_of(key) >= state.first.purged_epoch && layers.find(key) == nullptr) {
       more.remove(key);
     }
   });
@@ -66,7 +66,7 @@ base::Result<Counts> displaced_in(const Layers& layers, const State& state, Reac
       continue;
     }
     auto part =
-        buffer->blind_writes().settle(layers.sequence, state.item_epoch, *layers.tables, reach);
+        buffer->blind_writes().settle(layers.sequence, state.first.epoch, *layers.tables, reach);
     if (!part) {
       return part;
     }
@@ -76,9 +76,9 @@ base::Result<Counts> displaced_in(const Layers& layers, const State& state, Reac
 }
 
 State settled(State state, const Counts& displaced) noexcept {
-  state.items -= displaced.items;
-  state.expiring_items -= displaced.expiring_items;
-  state.item_bytes -= displaced.item_bytes;
+  state.first.counts.items -= displaced.items;
+  state.first.counts.expiring_items -= displaced.expiring_items;
+  state.first.counts.item_bytes -= displaced.item_bytes;
   state.provisional_since = 0;
   return state;
 }
@@ -90,7 +90,7 @@ base::Result<void> complete_table(const Layers& layers, std::span<const Entry* c
     return std::move(state).error();
   }
   // Settle earlier epochs too, because the undoing of a failed commit may return to one.
-  auto displaced = layers.active->blind_writes().settle(layers.sequence, state->item_epoch,
+  auto displaced = layers.active->blind_writes().settle(layers.sequence, state->first.epoch,
                                                         *layers.tables, Reach::Disk);
   if (displaced) {
     displaced = displaced_in(layers, *state, Reach::Disk);

@@ -17,6 +17,7 @@
 #include "store/durable/engine/engine.h"
 #include "store/durable/layout.h"
 #include "store/durable/overlay.h"
+#include "store/durable/settlement.h"
 #include "store/durable/shared.h"
 
 namespace kvferry::durable {
@@ -42,11 +43,9 @@ class Storage {
   Engine* engine() const noexcept { return engine_.get(); }
   /// Returns the state of the last commit that succeeded.
   const State& committed() const noexcept { return committed_; }
-  void set_committed(const State& state) noexcept { committed_ = state; }
+  void set_committed(const State& state) { committed_ = state; }
   /// Returns the lowest layout that describes the committed data once it is in the tables.
-  std::uint32_t layout_of_tables() const noexcept {
-    return committed_.has_versioned_items ? kLayoutVersion : kLayoutWithoutJournal;
-  }
+  std::uint32_t layout_of_tables() const { return settled(committed_, {}).layout(); }
   /// Makes the counts of committed() exact. REQUIRES: No write follows before the next reopen().
   base::Result<void> settle_counts();
 

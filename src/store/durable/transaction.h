@@ -57,14 +57,16 @@ class Transaction {
   /// Runs one complete Redis command, given as an array of bulk strings, as the embedded store
   /// would. Appends its reply in RESP2. Transactions and publish/subscribe are unknown here, and
   /// a script must have the form of store/script/ring_form.h.
-  virtual void run_redis(std::string_view command, std::string& reply) = 0;
+  virtual void run_redis(std::string_view command, std::uint32_t database, std::string& reply) = 0;
   /// The same for the words of a command.
-  virtual void run_redis_words(std::span<const std::string_view> words, std::string& reply) = 0;
+  virtual void run_redis_words(std::span<const std::string_view> words, std::uint32_t database,
+                               std::string& reply) = 0;
   /// The same for one complete request of memcached's text or meta protocol. The reply is appended
   /// even if the request has `noreply` or `q`.
   virtual void run_memcached(std::string_view request, std::string& reply) = 0;
 
-  // Items. A key has 1 to 250 bytes. An item whose expiry time has come is absent.
+  // Items. A key is a name (core/base/store_keys.h). An item whose expiry time has come is absent.
+  // Where a database is optional, nothing stands for all of them.
 
   virtual std::optional<Item> find_item(std::string_view key) = 0;
   /// Stores `item`, with a new CAS value if its own is 0. Returns false, and changes nothing, if
@@ -73,13 +75,13 @@ class Transaction {
   virtual void remove_item(std::string_view key) = 0;
   /// Visits about `count` items from `cursor` on, and returns the next cursor. A walk begins and
   /// ends with cursor 0. It visits every item that exists throughout exactly once.
-  virtual std::uint64_t scan_items(std::uint64_t cursor, std::size_t count,
+  virtual std::uint64_t scan_items(std::uint32_t database, std::uint64_t cursor, std::size_t count,
                                    const ItemVisitor& visit) = 0;
   /// The count includes expired items that have not been removed yet. It may read the disk,
   /// to settle the writes that have skipped their lookups.
-  virtual std::uint64_t item_count() = 0;
-  /// Removes all items in constant time. A job that uses versions must also call clear_records().
-  virtual void clear_items() = 0;
+  virtual std::uint64_t item_count(std::optional<std::uint32_t> database) = 0;
+  /// Takes constant time. A job that uses versions must also call clear_records().
+  virtual void clear_items(std::optional<std::uint32_t> database) = 0;
 
   // Versions. A key may have one, of 1 to 255 bytes, with or without an item, and keeps it when its
   // item changes or goes. A segment is the top 16 bits of a key's 64-bit XXH3 hash.
@@ -92,7 +94,7 @@ class Transaction {
   /// reads no item from the disk.
   virtual void scan_versions(std::uint32_t first, std::uint32_t last,
                              const RecordVisitor& visit) = 0;
-  /// Visits the items of those segments in the order of their hashes, with one scan. An expired one
+  /// Visits the items of those segments with one scan for each database. An expired one
   /// is visited without its version, so that the visitor can limit the scan's work.
   virtual void scan_segments(std::uint32_t first, std::uint32_t last,
                              const SegmentVisitor& visit) = 0;
@@ -115,7 +117,7 @@ class Transaction {
 };
 
 /// Learns, within the same job, that a client of a DurableTarget has changed or removed the item
-/// of `key`, or all items if `key` is empty. It may use records and versions, but not items.
-using ChangeHook = void (*)(Transaction& transaction, std::string_view key);
+/// of `key`, or without a key many items. It may use records and versions, but not items.
+using ChangeHook = void (*)(Transaction& transaction, std::optional<std::string_view> key);
 
 }  // namespace kvferry::durable

@@ -23,7 +23,10 @@ std::uint64_t live_bytes_of(const Counts& counts, bool has_records) {
 }
 
 bool awaits_purge(const State& state) {
-  return state.purged_item_epoch != state.item_epoch ||
+  const auto has_dead_epoch = [](const DatabaseState& one) {
+    return one.purged_epoch != one.epoch;
+  };
+  return has_dead_epoch(state.first) || std::ranges::any_of(state.others, has_dead_epoch) ||
          state.purged_record_epoch != state.record_epoch;
 }
 
@@ -116,7 +119,8 @@ void Upkeep::measure() {
       has_measured_rewrite_ = true;
     }
   }
-  account_.measure(usage, live_bytes_of(shared_.counts.counts(), storage_.committed().has_records));
+  account_.measure(
+      usage, live_bytes_of(total_of(shared_.counts.counts()), storage_.committed().has_records));
   directory_bytes_ = usage.directory_bytes;
   measured_commit_ = storage_.committed().commit_number;
 }

@@ -10,7 +10,9 @@
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/selection.h"
 #include "core/protocol/resp/integer.h"
 #include "store/durable/keyspace_commands.h"
 
@@ -88,6 +90,7 @@ void Workspace::trim() {
   memcached_.trim();
   forget_unwatched_keys();
   keys_.shrink_to_fit();
+  std::string().swap(names_);
 }
 
 resp::RequestRun Workspace::parse_redis(std::string_view bytes) {
@@ -99,12 +102,16 @@ resp::RequestRun Workspace::parse_redis(std::string_view bytes) {
   return {.args = {}, .size_bytes = bytes.size()};
 }
 
-std::size_t Workspace::run_first(std::string_view bytes, const script::Caller& caller,
+std::size_t Workspace::run_first(std::string_view bytes, script::Caller& caller,
                                  resp::ReplyWriter& reply, std::string& text, bool& is_refused) {
   const resp::RequestRun parsed = parse_redis(bytes);
-  const Outcome outcome = run_command(parsed.args, reply, text);
+  const std::size_t reply_at = text.size();
+  const Outcome outcome = run_command(parsed.args, caller.database, reply, text);
   if (outcome == Outcome::Script) [[unlikely]] {
     run_script(parsed.args, caller, text);
+  } else if (keys_.empty() && outcome == Outcome::Answered && text[reply_at] == '+') {
+    caller.database =
+        redis::database_after(*redis::find_command(parsed.args[0]), parsed.args, caller.database);
   }
   is_refused = outcome == Outcome::Refused;
   return parsed.size_bytes;
@@ -158,7 +165,7 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
   std::int64_t number = 0;
   switch (command.id) {
     case redis::Id::Get: {
-      const std::optional<Item> item = find_item(args[1]);
+      const std::optional<Item> item = find_item(keys_[0]);
       if (has_fault()) {
         return false;
       }
@@ -175,7 +182,7 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
       const bool is_simple =
           args.size() == 3 || (args.size() == 5 && resp::is_word(args[3], "pxat") &&
                                resp::read_integer(args[4], number) && number > now_ms());
-      if (!is_simple || !put_item(args[1], {.value = args[2], .expiry_ms = number}) ||
+      if (!is_simple || !put_item(keys_[0], {.value = args[2], .expiry_ms = number}) ||
           has_fault()) {
         return false;
       }
@@ -183,25 +190,26 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
       return true;
     }
     case redis::Id::Incr:
-      return add_in_place(args[1], 1, reply);
+      return add_in_place(keys_[0], 1, reply);
     case redis::Id::Decr:
-      return add_in_place(args[1], -1, reply);
+      return add_in_place(keys_[0], -1, reply);
     case redis::Id::Incrby:
-      return resp::read_integer(args[2], number) && add_in_place(args[1], number, reply);
+      return resp::read_integer(args[2], number) && add_in_place(keys_[0], number, reply);
     default:
       return false;
   }
 }
 
-Outcome Workspace::run_command(std::span<const std::string_view> args, resp::ReplyWriter& reply,
-                               const std::string& text) {
+Outcome Workspace::run_command(std::span<const std::string_view> args, std::uint32_t database,
+                               resp::ReplyWriter& reply, const std::string& text) {
   if (args.empty()) {
     reply.error("ERR kvferry: the command is malformed");
     return Outcome::Refused;
   }
   keys_.clear();
   const redis::Command& command = local::StoreCommands::list_keys(args, keys_);
-  if (keys_.empty() && run_keyspace_command(*this, command, args, reply)) {
+  base::name_keys(database, keys_, names_);
+  if (keys_.empty() && run_keyspace_command(*this, command, args, database, reply)) {
     return Outcome::Answered;
   }
   if (run_in_place(command, args, reply)) {
@@ -213,7 +221,7 @@ Outcome Workspace::run_command(std::span<const std::string_view> args, resp::Rep
     return Outcome::Refused;
   }
   const std::size_t reply_at = text.size();
-  const Outcome outcome = redis_.run(args, now_ms(), reply);
+  const Outcome outcome = redis_.run(args, database, now_ms(), reply);
   if (outcome == Outcome::Answered && text[reply_at] != '-' && command.id != redis::Id::Get &&
       command.id != redis::Id::Mget) {
     scratch_.save();
@@ -228,27 +236,31 @@ Outcome Workspace::run_command(std::span<const std::string_view> args, resp::Rep
   return outcome;
 }
 
-void Workspace::run_redis(std::string_view command, std::string& reply) {
-  run_redis_words(parse_redis(command).args, reply);
+void Workspace::run_redis(std::string_view command, std::uint32_t database, std::string& reply) {
+  run_redis_words(parse_redis(command).args, database, reply);
 }
 
-void Workspace::run_redis_words(std::span<const std::string_view> words, std::string& reply) {
+void Workspace::run_redis_words(std::span<const std::string_view> words, std::uint32_t database,
+                                std::string& reply) {
   resp::ReplyWriter writer(resp::Version::Two, reply);
   writer.set_limit(reply.size() + kJobBytesMax);
-  if (run_command(words, writer, reply) == Outcome::Script) [[unlikely]] {
-    run_script(words, {.is_ring = true}, reply);
+  if (run_command(words, database, writer, reply) == Outcome::Script) [[unlikely]] {
+    run_script(words, {.is_ring = true, .database = database}, reply);
   }
   if (writer.is_cut()) {
     fail(Fault::TooLarge);
   }
 }
 
-std::vector<WatchedKey> Workspace::watch_keys(std::string_view command) {
+std::vector<WatchedKey> Workspace::watch_keys(std::string_view command, std::uint32_t database) {
   const std::span<const std::string_view> args = parse_redis(command).args;
   std::vector<WatchedKey> watched;
   watched.reserve(args.size());
   for (std::size_t i = 1; i < args.size(); ++i) {
-    watched.push_back(watch(args[i]));
+    // A refused key cannot exist in the store, so it needs no watch.
+    if (base::store_key_refusal(args[i]).empty()) {
+      watched.push_back(watch(base::key_name(database, args[i])));
+    }
   }
   return watched;
 }
@@ -309,7 +321,7 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
   } else if (const std::string_view key =
                  request.base64_key ? memcache::decode_base64_key(request.key, decoded).value_or("")
                                     : request.key;
-             !key.empty() && key.size() <= store::kKeyBytesMax) {
+             base::is_short_name(key)) {
     keys_.push_back(key);
   }
   // memcached's requests see the time in whole seconds.

@@ -41,11 +41,11 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
 
   /// Runs the first Redis command of `bytes`, and returns its size. `reply` must append to `text`.
   /// `is_refused` becomes true if the reply is an error about a limit that Redis does not have.
-  /// `caller` is needed only for a script.
-  std::size_t run_first(std::string_view bytes, const script::Caller& caller,
-                        resp::ReplyWriter& reply, std::string& text, bool& is_refused);
+  /// The command runs in `caller.database`, which a SELECT changes.
+  std::size_t run_first(std::string_view bytes, script::Caller& caller, resp::ReplyWriter& reply,
+                        std::string& text, bool& is_refused);
   /// Starts to watch the keys of a WATCH command.
-  std::vector<WatchedKey> watch_keys(std::string_view command);
+  std::vector<WatchedKey> watch_keys(std::string_view command, std::uint32_t database);
   /// Runs a memcached request, and returns the code of its reply. A dump appends only the page at
   /// `cursor`, and leaves `cursor` at the next page, or at 0 after the last. A reply that
   /// exceeds `reply_bytes_max` by more than one item makes the job fail.
@@ -53,8 +53,9 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
                                   std::size_t reply_bytes_max, std::string& reply);
 
   // Transaction
-  void run_redis(std::string_view command, std::string& reply) override;
-  void run_redis_words(std::span<const std::string_view> words, std::string& reply) override;
+  void run_redis(std::string_view command, std::uint32_t database, std::string& reply) override;
+  void run_redis_words(std::span<const std::string_view> words, std::uint32_t database,
+                       std::string& reply) override;
   void run_memcached(std::string_view request, std::string& reply) override;
 
  private:
@@ -66,7 +67,8 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
                     resp::ReplyWriter& reply);
   bool add_in_place(std::string_view key, std::int64_t delta, resp::ReplyWriter& reply);
   local::StoreCommands::Outcome run_command(std::span<const std::string_view> args,
-                                            resp::ReplyWriter& reply, const std::string& text);
+                                            std::uint32_t database, resp::ReplyWriter& reply,
+                                            const std::string& text);
   void run_script(script::Words words, const script::Caller& caller, std::string& text);
   memcache::ReplyCode run_on_scratch(const memcache::Request& request, std::string& reply);
   memcache::ReplyCode run_dump(const memcache::Request& request, std::uint64_t& cursor,
@@ -77,8 +79,9 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
   bool admit(const redis::Command& /*command*/, script::Words /*keys*/) override {
     return !has_fault();
   }
-  void run(script::Words words, resp::ReplyWriter& reply, const std::string& text) override {
-    run_command(words, reply, text);
+  void run(script::Words words, std::uint32_t database, resp::ReplyWriter& reply,
+           const std::string& text) override {
+    run_command(words, database, reply, text);
   }
   std::optional<Item> find(std::string_view key) override { return find_item(key); }
   std::size_t value_bytes(std::string_view key) override {
@@ -95,7 +98,8 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
   script::Shared shared_scripts_;
   script::Runner scripts_;
   resp::RequestParser redis_parser_;
-  std::vector<std::string_view> keys_;
+  std::vector<std::string_view> keys_;  // The names of the running command's keys.
+  std::string names_;
   // These receive the reply of `memcached_`.
   std::string* reply_ = nullptr;
   std::size_t reply_end_ = 0;

@@ -10,6 +10,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
+#include "core/protocol/redis_commands/selection.h"
 #include "core/request/redis_answers.h"
 #include "store/local/redis/script_storage.h"
 #include "store/script/runner.h"
@@ -17,10 +18,6 @@
 namespace kvferry::local {
 
 namespace {
-
-/// A request can name another database, because routes and scripts allow SELECT for their pools.
-constexpr std::string_view kOneDatabaseError =
-    "ERR kvferry: the embedded store has only database 0";
 
 const StoreClock& default_store_clock() {
   static const StoreClock kClock;
@@ -31,6 +28,19 @@ void write_unknown_command(std::span<const std::string_view> args, resp::ReplyWr
   std::string error;
   redis::append_unknown_command(args, error);
   reply.error(error);
+}
+
+/// Passes on each request of `block` with the database that the SELECTs before it have chosen.
+template <typename Use>
+void for_each_in_its_database(const redis::Block& block, Use use) {
+  std::uint32_t database = block.database;
+  redis::for_each_request(block, [&](redis::Request request) {
+    request.database = database;
+    use(request);
+    const std::uint32_t next = redis::database_after(request.command, request.args, database);
+    database = next < base::kStoreDatabases ? next : database;
+    return true;
+  });
 }
 
 /// The keys that a client watches.
@@ -92,7 +102,8 @@ call::Failure RedisStoreTarget::run(const call::Origin& origin, const redis::Req
   if (hub_ != nullptr && (request.command.flags & redis::kPubSub) != 0) [[unlikely]] {
     return hub_->run(request.command, request.args, reply);
   }
-  const StoreCommands::Outcome outcome = commands_.run(request.args, now_ms, reply);
+  const StoreCommands::Outcome outcome =
+      commands_.run(request.args, request.database, now_ms, reply);
   if (outcome == StoreCommands::Outcome::Answered) [[likely]] {
     return {};
   }
@@ -100,7 +111,7 @@ call::Failure RedisStoreTarget::run(const call::Origin& origin, const redis::Req
     return call::not_sent(call::FailureKind::Rejected);
   }
   if (outcome == StoreCommands::Outcome::Script) {
-    run_script(origin, request.args, now_ms, reply, reply_);
+    run_script(origin, request.args, request.database, now_ms, reply, reply_);
   } else {
     write_unknown_command(request.args, reply);
   }
@@ -108,12 +119,14 @@ call::Failure RedisStoreTarget::run(const call::Origin& origin, const redis::Req
 }
 
 void RedisStoreTarget::run_script(const call::Origin& origin,
-                                  std::span<const std::string_view> args, std::int64_t now_ms,
-                                  resp::ReplyWriter& reply, std::string& text) {
+                                  std::span<const std::string_view> args, std::uint32_t database,
+                                  std::int64_t now_ms, resp::ReplyWriter& reply,
+                                  std::string& text) {
   using Outcome = script::Runner::Outcome;
   Scripts& scripts = *scripts_;
   const script::Caller caller{
       .is_ring = origin.is_from_engine,
+      .database = database,
       .version = reply.version(),
       .rules = call::script_rules_of(origin),
       .subscriptions = hub_ == nullptr ? nullptr : hub_->shared_counts().get(),
@@ -122,7 +135,7 @@ void RedisStoreTarget::run_script(const call::Origin& origin,
   const std::size_t begin = text.size();
   {
     ScriptStorage storage(store_, commands_, now_ms, scripts.value);
-    storage.hold(script::Runner::declared_keys(args));
+    storage.hold(script::Runner::declared_keys(args), database);
     Outcome outcome = scripts.runner.run(args, caller, storage, text);
     if (outcome == Outcome::Interrupted) {
       storage.hold_all();
@@ -148,8 +161,8 @@ void RedisStoreTarget::run_script(const call::Origin& origin,
 void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   resp::ReplyWriter reply = begin_reply(request.version);
   call::Failure failure = call::not_sent(call::FailureKind::Rejected);
-  if (request.database != 0 && (request.command.flags & redis::kPubSub) == 0) [[unlikely]] {
-    reply.error(kOneDatabaseError);
+  if (request.database >= base::kStoreDatabases) [[unlikely]] {
+    reply.error(base::kNoDatabaseError);
   } else if (request.is_complete()) {
     failure = run(call.origin, request, clock_.now_ms(), reply);
   } else {
@@ -159,13 +172,14 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
 }
 
 std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> args,
-                                           std::int64_t now_ms, std::string& text) {
+                                           std::uint32_t database, std::int64_t now_ms,
+                                           std::string& text) {
   text.clear();
   resp::ReplyWriter reply(resp::Version::Two, text);
   reply.set_limit(reply_bytes_max());
-  const StoreCommands::Outcome outcome = commands_.run(args, now_ms, reply);
+  const StoreCommands::Outcome outcome = commands_.run(args, database, now_ms, reply);
   if (outcome == StoreCommands::Outcome::Script) {
-    run_script({.is_from_engine = true}, args, now_ms, reply, text);
+    run_script({.is_from_engine = true}, args, database, now_ms, reply, text);
   } else if (outcome == StoreCommands::Outcome::Unknown) {
     write_unknown_command(args, reply);
   }
@@ -177,26 +191,25 @@ std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> arg
 }
 
 void RedisStoreTarget::execute(call::Call& call, const redis::Block& block) {
-  if (block.database != 0) [[unlikely]] {
-    request::refuse_redis(call, kOneDatabaseError);
-    return;
-  }
   execute_if_same(call, block, {});
 }
 
 void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& block,
                                        const Watches& watches) {
+  if (block.database >= base::kStoreDatabases) [[unlikely]] {
+    request::refuse_redis(call, base::kNoDatabaseError);
+    return;
+  }
   resp::ReplyWriter reply = begin_reply(block.version);
   store::ShardSet shards;
   for (const store::KeyWatch& watch : watches) {
     shards.add(watch.key());
   }
-  redis::for_each_request(block, [&shards](const redis::Request& request) {
-    StoreCommands::add_shards(request.args, shards);
+  for_each_in_its_database(block, [&](const redis::Request& request) {
+    commands_.add_shards(request.args, request.database, shards);
     if (request.command.key_rule == redis::KeyRule::Script) [[unlikely]] {
       shards.add_all();  // The script may use keys that it has not declared.
     }
-    return true;
   });
   {
     const store::StoreHold hold(store_, shards);
@@ -210,10 +223,8 @@ void RedisStoreTarget::execute_if_same(call::Call& call, const redis::Block& blo
       script::TransactionBudget script_budget;
       scripts_->transaction = &script_budget;
       reply.array(block.commands.size());
-      redis::for_each_request(block, [&](const redis::Request& request) {
-        run(call.origin, request, now, reply);
-        return true;
-      });
+      for_each_in_its_database(
+          block, [&](const redis::Request& request) { run(call.origin, request, now, reply); });
       scripts_->transaction = nullptr;
     }
   }
@@ -232,9 +243,9 @@ call::RedisPinPtr RedisStoreTarget::pin(call::Call& call, const redis::Request& 
 void RedisStoreTarget::watch(const redis::Request& request, Watches& watches) {
   const base::Instant now = base::Instant::from_millis(clock_.now_ms());
   for (const std::string_view key : request.args.subspan(1)) {
-    // An empty or oversized key cannot exist in the store, so it needs no watch.
-    if (!key.empty() && key.size() <= store::kKeyBytesMax) {
-      store_.watch(watches.emplace_back(key), now);
+    // A refused key cannot exist in the store, so it needs no watch.
+    if (base::store_key_refusal(key).empty()) {
+      store_.watch(watches.emplace_back(base::key_name(request.database, key)), now);
     }
   }
 }

@@ -57,8 +57,8 @@ class RedisStoreTarget final : public call::Target {
 
   /// Runs a ring's command on keys without a call, at a time that now_ms() has returned. Its reply
   /// in RESP2 replaces `text`, and is returned. The store must have no flash tier.
-  std::string_view run_now(std::span<const std::string_view> args, std::int64_t now_ms,
-                           std::string& text);
+  std::string_view run_now(std::span<const std::string_view> args, std::uint32_t database,
+                           std::int64_t now_ms, std::string& text);
   std::int64_t now_ms() const noexcept { return clock_.now_ms(); }
   store::Store& store() noexcept { return store_; }
 
@@ -78,7 +78,8 @@ class RedisStoreTarget final : public call::Target {
                     resp::ReplyWriter& reply);
   /// `reply` must append to `text`.
   void run_script(const call::Origin& origin, std::span<const std::string_view> args,
-                  std::int64_t now_ms, resp::ReplyWriter& reply, std::string& text);
+                  std::uint32_t database, std::int64_t now_ms, resp::ReplyWriter& reply,
+                  std::string& text);
   resp::ReplyWriter begin_reply(resp::Version version);
   std::size_t reply_bytes_max() const;
   std::string cut_reply_error() const;

@@ -16,10 +16,13 @@ constexpr std::size_t kPartBytes = std::size_t{16} * 1024;
 }  // namespace
 
 void StoreDump::on_item(const store::ItemView& item) {
+  if (!base::is_short_name(item.key)) {
+    return;
+  }
   if (form_ == Form::Keys) {
     lines_ += "mg ";
     if (item.is_base64_key) {
-      std::array<char, memcache::encoded_base64_bytes(store::kKeyBytesMax)> encoded{};
+      std::array<char, memcache::encoded_base64_bytes(base::kShortKeyBytesMax)> encoded{};
       lines_.append(memcache::encode_base64_key(item.key, encoded)).append(" b\r\n");
     } else {
       lines_.append(item.key).append("\r\n");

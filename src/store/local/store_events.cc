@@ -108,6 +108,9 @@ void StoreEvents::write_delete(std::string_view key, std::string_view command,
 }
 
 void EvictionReport::on_evicted(const store::EvictedItem& item, base::Instant now) noexcept {
+  if (!base::is_short_name(item.key)) {
+    return;
+  }
   std::string fields = begin("eviction", item.key);
   add(fields, "fetch", item.was_fetched ? "yes" : "no");
   add(fields, "ttl", item.exptime == base::kNever ? -1 : seconds_left(item.exptime, now));

@@ -94,7 +94,7 @@ void StoreTarget::on_meta(call::Call& call, const memcache::Request& request) {
   std::array<char, memcache::kDecodedKeyBytesMax> decoded;
   if (flags.has('b')) {
     const auto plain = memcache::decode_base64_key(request.key, decoded);
-    if (!plain.has_value() || plain->empty()) {
+    if (!plain.has_value() || !base::is_short_name(*plain)) {
       answer_error(call, MetaError::BadKey);
       return;
     }
@@ -128,7 +128,7 @@ void StoreTarget::add_key(std::string_view key, bool is_base64) {
     return;
   }
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): filled as far as it is used
-  std::array<char, memcache::encoded_base64_bytes(store::kKeyBytesMax)> encoded;
+  std::array<char, memcache::encoded_base64_bytes(memcache::kKeyBytesMax)> encoded;
   text_.add(memcache::encode_base64_key(key, encoded));
 }
 

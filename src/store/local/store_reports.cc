@@ -32,7 +32,7 @@ void StoreTarget::observe(const call::Call& call, const memcache::Request& reque
       }
       key = *plain;
     }
-    if (!key.empty() && key.size() <= store::kKeyBytesMax) {
+    if (base::is_short_name(key)) {
       observe_key(request.command, call.origin.client_fd, key);
     }
   }

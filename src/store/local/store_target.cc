@@ -56,6 +56,11 @@ void StoreTarget::send(call::Call& call, const memcache::Request& request) {
   if (is_observed()) [[unlikely]] {
     observe(call, request);
   }
+  if (base::has_database(request.key) && !memcache::is_retrieval(request.command)) [[unlikely]] {
+    call::answer(call, "CLIENT_ERROR the store reserves the first bytes of this key\r\n",
+                 ReplyCode::ClientError);
+    return;
+  }
   switch (request.command) {
     case Command::Get:
     case Command::Gets:
@@ -96,7 +101,7 @@ void StoreTarget::send(call::Call& call, const memcache::Request& request) {
 }
 
 void StoreTarget::forget(std::string_view key) {
-  if (!key.empty() && key.size() <= store::kKeyBytesMax) {
+  if (base::is_short_name(key)) {
     store_.remove(store::Key(key), store::DeleteOptions{}, now_);
   }
 }
@@ -206,8 +211,10 @@ void StoreTarget::look_up(std::string_view key, Retrieval& retrieval, call::Call
   if (retrieval.is_touch) {
     options.exptime = retrieval.exptime;
   }
-  const store::ReadResult result = store_.read(store::Key(key), options, now_,
-                                               store::ItemVisitor::to<&GetVisit::on_item>(&visit));
+  const store::ReadResult result =
+      base::has_database(key) ? store::ReadResult{}
+                              : store_.read(store::Key(key), options, now_,
+                                            store::ItemVisitor::to<&GetVisit::on_item>(&visit));
   retrieval.has_hit = retrieval.has_hit || result.status == store::ReadStatus::Hit;
   count_read(result, retrieval.is_touch);
 }

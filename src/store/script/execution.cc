@@ -9,11 +9,13 @@
 #include <mutex>
 
 #include "core/base/printable.h"
+#include "core/base/store_keys.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/key_spec.h"
+#include "core/protocol/redis_commands/selection.h"
 #include "core/protocol/resp/glob.h"
 #include "core/pubsub/pubsub_replies.h"
 #include "store/script/limits.h"
@@ -81,6 +83,9 @@ void Execution::end() {
   if (reply_.capacity() > kCallReplyBytesKept) [[unlikely]] {
     std::string().swap(reply_);
   }
+  if (names_.capacity() > kCallReplyBytesKept) [[unlikely]] {
+    std::string().swap(names_);
+  }
 }
 
 std::optional<std::string_view> Execution::call(Words words, resp::Version version) {
@@ -96,19 +101,23 @@ std::optional<std::string_view> Execution::call(Words words, resp::Version versi
     run_pubsub(command, words, reply);
     return reply_;
   }
+  base::name_keys(terms_.database, keys_, names_);
   if (!terms_.storage->admit(command, keys_) ||
       (command.is_write() && !save_written_keys(command))) {
     return std::nullopt;
   }
   reply.set_limit(terms_.reply_bytes_max);
-  terms_.storage->run(words, reply, reply_);
+  terms_.storage->run(words, terms_.database, reply, reply_);
   if (reply.is_cut()) [[unlikely]] {
     reply_.clear();
     reply.error("ERR kvferry: the reply is larger than a script's memory; ask for fewer values");
   }
   if (command.has(redis::Trait::Flushes) && !reply_.starts_with('-')) [[unlikely]] {
     has_flushed_ = true;
-    undo_.clear();
+    undo_.note_flush(command.id == Id::Flushall ? std::nullopt : std::optional(terms_.database));
+  }
+  if (!reply_.starts_with('-')) {
+    terms_.database = redis::database_after(command, words, terms_.database);
   }
   if (may_enlarge_keys(command)) {
     measure_written_keys();
@@ -144,15 +153,25 @@ std::string_view Execution::check(const redis::Resolution& found, Words words) {
   if (terms_.is_read_only && (command.is_write() || command.has(redis::Trait::Publishes))) {
     return "ERR Write commands are not allowed from read-only scripts.";
   }
-  const bool is_pubsub = (command.flags & redis::kPubSub) != 0;
-  return terms_.ring == nullptr || is_pubsub ? "" : check_ring(command, *terms_.ring);
+  if ((command.flags & redis::kPubSub) != 0) {
+    return {};
+  }
+  for (const std::string_view key : keys_) {
+    if (const std::string_view refusal = base::store_key_refusal(key); !refusal.empty()) {
+      return refusal;
+    }
+  }
+  return terms_.ring == nullptr ? "" : check_ring(command, words, *terms_.ring);
 }
 
 std::string_view Execution::check_rules(const Command& command, Words words) const {
   if (terms_.rules == nullptr) {
     return {};
   }
-  switch (terms_.rules->check({.command = command, .args = words, .keys = places_}).kind) {
+  switch (
+      terms_.rules
+          ->check({.command = command, .args = words, .keys = places_, .database = terms_.database})
+          .kind) {
     case acl::Denial::Kind::None:
       return {};
     case acl::Denial::Kind::Key:
@@ -166,7 +185,11 @@ std::string_view Execution::check_rules(const Command& command, Words words) con
   }
 }
 
-std::string_view Execution::check_ring(const Command& command, const RingTerms& ring) {
+std::string_view Execution::check_ring(const Command& command, Words words, const RingTerms& ring) {
+  if (const std::uint32_t database = redis::database_after(command, words, terms_.database);
+      database != terms_.database && database < base::kStoreDatabases) {
+    return "ERR kvferry: a script on a ring cannot leave its database; send SELECT from the client";
+  }
   if (command.has(redis::Trait::Flushes)) {
     return "ERR kvferry: a script on a ring cannot flush; send the command from the client";
   }
@@ -174,8 +197,8 @@ std::string_view Execution::check_ring(const Command& command, const RingTerms& 
     return "ERR kvferry: a script sees the keys of one node; send this command from the client";
   }
   for (const std::string_view key : keys_) {
-    if (!ring.reserved_prefix.empty() && key.starts_with(ring.reserved_prefix)) {
-      return "ERR kvferry: the ring reserves the prefix of this key; choose another name";
+    if (ring.needs_short_keys && !base::is_short_name(key)) {
+      return base::kShortKeysError;
     }
     const auto is_beside = [&, part = tagged_part(key, ring.hash_tag)](std::string_view declared) {
       return tagged_part(declared, ring.hash_tag) == part;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,6 +30,7 @@ class Execution final : public Host {
   /// All that the pointers name must stay valid until end().
   struct Terms {
     Storage* storage = nullptr;
+    std::uint32_t database = 0;  // The script may select another one.
     Words declared_keys{};
     bool is_read_only = false;
     std::size_t growth_bytes_max = 0;
@@ -67,7 +69,7 @@ class Execution final : public Host {
   /// These return the error that keeps a command from running, or an empty text.
   std::string_view check(const redis::Resolution& found, Words words);
   std::string_view check_rules(const redis::Command& command, Words words) const;
-  std::string_view check_ring(const redis::Command& command, const RingTerms& ring);
+  std::string_view check_ring(const redis::Command& command, Words words, const RingTerms& ring);
 
   bool save_written_keys(const redis::Command& command);
   void measure_written_keys();
@@ -82,7 +84,8 @@ class Execution final : public Host {
   bool is_undo_log_full_ = false;
   // These belong to the present call.
   redis::KeyPlaces places_;
-  std::vector<std::string_view> keys_;
+  std::vector<std::string_view> keys_;  // Plain during check(), and names afterwards.
+  std::string names_;
   std::string reply_;
   std::string error_;
 };

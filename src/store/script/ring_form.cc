@@ -14,7 +14,12 @@ constexpr std::string_view kCallerMark = "\xfe\xffkvferry caller 1:";
 /// The expiry of a key that has no item.
 constexpr std::string_view kNoItem = "-";
 
-enum TermsBit : std::int64_t { kLoggedBit = 1, kReadBit = 2, kLimitsKeysBit = 4 };
+enum TermsBit : std::int64_t {
+  kLoggedBit = 1,
+  kReadBit = 2,
+  kLimitsKeysBit = 4,
+  kShortKeysBit = 8
+};
 
 }  // namespace
 
@@ -40,11 +45,11 @@ std::string terms_word(const RingTerms& terms) {
   resp::ReplyWriter writer(resp::Version::Two, word);
   writer.integer((terms.is_logged ? kLoggedBit : TermsBit{}) |
                  (terms.is_read ? kReadBit : TermsBit{}) |
-                 (terms.limits_keys ? kLimitsKeysBit : TermsBit{}));
+                 (terms.limits_keys ? kLimitsKeysBit : TermsBit{}) |
+                 (terms.needs_short_keys ? kShortKeysBit : TermsBit{}));
   writer.integer(static_cast<std::int64_t>(terms.item_bytes_max));
   writer.integer(terms.time_max.count());
   writer.bulk(terms.hash_tag);
-  writer.bulk(terms.reserved_prefix);
   return word;
 }
 
@@ -55,12 +60,13 @@ std::optional<RingTerms> read_terms_word(std::string_view word) {
   std::int64_t item_bytes_max = 0;
   std::int64_t time_max_ms = 0;
   if (!cursor.integer(bits) || !cursor.integer(item_bytes_max) || !cursor.integer(time_max_ms) ||
-      !cursor.text(terms.hash_tag) || !cursor.text(terms.reserved_prefix)) {
+      !cursor.text(terms.hash_tag)) {
     return std::nullopt;
   }
   terms.is_logged = (bits & kLoggedBit) != 0;
   terms.is_read = (bits & kReadBit) != 0;
   terms.limits_keys = (bits & kLimitsKeysBit) != 0;
+  terms.needs_short_keys = (bits & kShortKeysBit) != 0;
   terms.item_bytes_max = static_cast<std::uint64_t>(item_bytes_max);
   terms.time_max = base::Millis(time_max_ms);
   return terms;

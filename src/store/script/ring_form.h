@@ -6,7 +6,7 @@
 //
 // The reply begins with one RESP3 push for each message that the script has published, as
 // ring/model/batch.h describes. Under RingTerms::is_logged it is wrapped in a report, which is an
-// array of bulk strings: the reply, whether the script was stopped, and then the key, expiry and
+// array of bulk strings: the reply, whether the script was stopped, and then the name, expiry and
 // value of each changed key.
 //
 // Lifetime: The views of a result point into the argument.
@@ -50,10 +50,10 @@ struct RingTerms {
   bool is_read = false;
   /// The script may use only its declared keys, and those with the same part within `hash_tag`.
   bool limits_keys = true;
+  bool needs_short_keys = false;  // Another member's store holds no others.
   std::string_view hash_tag{};
-  std::string_view reserved_prefix{};  // No key may begin with it.
-  std::uint64_t item_bytes_max = 0;    // For a key and its value; 0 sets no limit.
-  base::Millis time_max{0};            // It replaces both parts of the TimeLimit, unless it is 0.
+  std::uint64_t item_bytes_max = 0;  // For a key and its value; 0 sets no limit.
+  base::Millis time_max{0};          // It replaces both parts of the TimeLimit, unless it is 0.
 };
 
 std::string caller_word(const RingCaller& caller);

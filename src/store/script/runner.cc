@@ -90,7 +90,7 @@ Runner::Outcome Runner::run(Words words, const Caller& caller, Storage& storage,
   } else if (caller.transaction != nullptr && !draw_on(*caller.transaction)) {
     refuse(kAfterStopError, reply);
   } else if (caller.is_ring) {
-    outcome = evaluate_for_ring(command, words, storage, reply);
+    outcome = evaluate_for_ring(command, words, caller.database, storage, reply);
   } else {
     outcome = evaluate(
         command, words, caller,
@@ -224,6 +224,7 @@ Runner::Outcome Runner::evaluate(const redis::Command& command, Words words, con
     return refuse("ERR kvferry: the script has not run, because its client's rules are unknown",
                   reply);
   }
+  terms.database = caller.database;
   terms.declared_keys = words.subspan(kFirstKeyAt, key_count);
   terms.is_read_only =
       terms.is_read_only || is_read_command || program->writes == Shebang::Writes::Forbidden;
@@ -286,7 +287,8 @@ std::string Runner::collect_changes(const RingTerms& ring, Storage& storage, std
 }
 
 Runner::Outcome Runner::evaluate_for_ring(const redis::Command& command, Words words,
-                                          Storage& storage, std::string& reply) {
+                                          std::uint32_t database, Storage& storage,
+                                          std::string& reply) {
   const std::optional<RingTerms> ring = read_terms_word(words.back());
   const std::optional<RingCaller> client = read_caller_word(words[words.size() - kRingWords]);
   if (!ring || !client || words.size() < kFirstKeyAt + kRingWords) {
@@ -297,7 +299,7 @@ Runner::Outcome Runner::evaluate_for_ring(const redis::Command& command, Words w
   }
   Outcome outcome = evaluate(
       command, words.first(words.size() - kRingWords),
-      {.version = client->version, .rules = client->rules},
+      {.database = database, .version = client->version, .rules = client->rules},
       {.storage = &storage, .is_read_only = ring->is_read, .ring = &*ring, .messages = &messages_},
       answer_);
   // A node also remembers the scripts that do not compile, which Redis forgets.

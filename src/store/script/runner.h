@@ -34,8 +34,9 @@ struct TransactionBudget {
 
 /// Who has sent a command.
 struct Caller {
-  /// A script then has the form of ring_form.h, which replaces the other fields.
+  /// A script then has the form of ring_form.h, which replaces the fields after `database`.
   bool is_ring = false;
+  std::uint32_t database = 0;
   resp::Version version = resp::Version::Two;
   std::string_view rules{};  // See core/acl/script_rules.h.
   pubsub::SharedSubscriptionCounts* subscriptions = nullptr;
@@ -70,8 +71,8 @@ class Runner {
   void manage_scripts(const redis::Command& command, Words words, resp::ReplyWriter& reply);
   Outcome evaluate(const redis::Command& command, Words words, const Caller& caller,
                    Execution::Terms terms, std::string& reply);
-  Outcome evaluate_for_ring(const redis::Command& command, Words words, Storage& storage,
-                            std::string& reply);
+  Outcome evaluate_for_ring(const redis::Command& command, Words words, std::uint32_t database,
+                            Storage& storage, std::string& reply);
   /// These return null after they have written an error.
   Program* program_of_body(std::string_view body, resp::ReplyWriter& reply);
   Program* program_of_digest(std::string_view text, resp::ReplyWriter& reply);

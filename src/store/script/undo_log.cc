@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "core/base/key_name.h"
 #include "store/script/limits.h"
 
 namespace kvferry::script {
@@ -87,6 +88,15 @@ void UndoLog::roll_back(Storage& storage) {
     }
   }
   clear();
+}
+
+void UndoLog::note_flush(std::optional<std::uint32_t> database) {
+  for (Saved& saved : saved_) {
+    if (!database || base::database_of(key_of(saved)) == *database) {
+      growth_bytes_ -= saved.growth_bytes;
+      saved = {.key_at = saved.key_at, .key_bytes = saved.key_bytes};
+    }
+  }
 }
 
 void UndoLog::clear() {

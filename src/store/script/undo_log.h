@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,6 +25,8 @@ class UndoLog {
   /// Returns about how much memory the measured keys take beyond their old values.
   std::size_t growth_bytes() const noexcept { return growth_bytes_; }
   void roll_back(Storage& storage);
+  /// Call it after a flush of `database`, or of all. Their keys are then rolled back to absent.
+  void note_flush(std::optional<std::uint32_t> database);
   /// Forgets all keys.
   void clear();
 

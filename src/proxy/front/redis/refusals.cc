@@ -53,7 +53,7 @@ std::optional<Refusal> refusal_in(std::string_view reply) {
   const auto has = [reply](std::string_view text) {
     return reply.find(text) != std::string_view::npos;
   };
-  if (has("kvferry: a key has 1 to ")) {
+  if (has("kvferry: a key has ")) {
     return Refusal::KeyLength;
   }
   if (has("kvferry: this store holds only strings")) {
@@ -68,8 +68,7 @@ std::string_view warning_about(Refusal refusal) {
       return "refused a client's database, and a library that ignores this goes on in the wrong "
              "one; configure a database that exists";
     case Refusal::KeyLength:
-      return "refused a key that is empty or too long for the store; shorten the application's "
-             "keys";
+      return "refused a key that is too long for the store; shorten the application's keys";
     case Refusal::DataType:
       break;
   }

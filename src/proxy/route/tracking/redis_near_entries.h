@@ -31,7 +31,7 @@ class RedisNearEntries {
   /// modes can share a store, so a name begins with its mode. The name of a key that is too long to
   /// be kept is cut to a length that is too long as well.
   std::string_view name_of(std::string_view key) {
-    return name_.assign(is_tracked_ ? "\t" : " ").append(key.substr(0, store::kKeyBytesMax));
+    return name_.assign(is_tracked_ ? "\t" : " ").append(key.substr(0, base::kShortKeyBytesMax));
   }
   void forget(std::string_view key) { copies_.forget(name_of(key)); }
   void forget_all() { copies_.forget_all(); }

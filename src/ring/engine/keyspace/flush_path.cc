@@ -39,43 +39,70 @@ class RingFlush final : public ClientRequest {
     members_.push_back(node_.self());
     const auto is_away = [this](NodeId id) { return !node_.peers.is_responsive(id); };
     const bool has_all = std::erase_if(members_, is_away) == 0;
+    is_complete_ = has_all;
     if (may_have_run_) {
       has_all ? start_epoch() : give_up();
     } else if (has_all || choose_way() == FlushWay::Walk) {
-      check_flush(node_, members_, operation_.is_flushall,
-                  [this, self = shared_from_this(), has_all](FlushCheck&& check) {
-                    databases_ = std::move(check.databases);
-                    on_checked(std::move(check.refusal), has_all && check.have_all_answered);
-                  });
+      check([this](FlushWay way) { way == FlushWay::Log ? submit() : hold_requests(); });
     } else {
       give_up();
     }
+  }
+
+  /// In a ring with one database, FLUSHDB is the same as FLUSHALL.
+  bool is_flushdb() const {
+    return !operation_.command.empty() && parts_.protocol.common_databases().count > 1;
   }
 
   FlushWay choose_way() const {
     KeyQuery query;
     const auto is_of_caches = [this](const Range& range) { return node_.peers.are_caches(range); };
     const bool gets_answers = parts_.transport.is_reachable() || node_.roster.others().empty();
+    // On Redis servers, a FLUSHDB always deletes by pages.
+    const StoreOpening& store = node_.state.opening();
+    const bool is_embedded = store.is_volatile || store.format == kDurableFormat;
+    const bool may_have_others =
+        databases_.size() > 1 || (is_flushdb() && !(is_embedded && is_complete_));
     return choose_flush_way(
-        {.spares_databases = decode(operation_.command, query) &&
-                             (query.database != 0 || parts_.protocol.common_databases().count > 1),
+        {.spares_databases =
+             decode(operation_.command, query) && (query.database != 0 || may_have_others),
+         .spares_empty_databases = is_flushdb(),
+         .has_one_datacenter = node_.layout().datacenters().size() == 1,
          .has_range_of_caches = std::ranges::any_of(node_.layout().ranges(), is_of_caches),
          .has_one_log = node_.layout().is_one_group() && parts_.directory.is_on() && gets_answers,
          .has_earlier_release = node_.peers.lacks_flush_protocol()});
   }
 
-  void on_checked(std::string refusal, bool have_all_answered) {
-    const FlushWay way = choose_way();
-    if (!refusal.empty()) {
-      answer(Outcome::Done, std::move(refusal));
-    } else if (way == FlushWay::Walk) {
-      walk();
-    } else if (!have_all_answered) {
-      retry_or_give_up();
-    } else if (way == FlushWay::Log) {
-      submit(kFlushSubmissionsMax);
+  /// Asks the members' stores, and calls `go_on` if the flush can be atomic.
+  void check(base::Callback<void(FlushWay)> go_on) {
+    if (parts_.directory.is_on() && is_flushdb()) {
+      const LogRange& range = parts_.directory.layout()->ranges.front();
+      checked_position_ = encode(parts_.routes.route_of(range).submitter.position());
+    }
+    check_flush(
+        node_, members_, operation_.is_flushall,
+        [this, self = shared_from_this(), next = std::move(go_on)](FlushCheck&& check) mutable {
+          databases_ = std::move(check.databases);
+          is_complete_ = is_complete_ && check.have_all_answered;
+          const FlushWay way = choose_way();
+          if (!check.refusal.empty()) {
+            answer(Outcome::Done, std::move(check.refusal));
+          } else if (way == FlushWay::Walk) {
+            walk();
+          } else if (!is_complete_) {
+            retry_or_give_up();
+          } else {
+            next(FlushWay{way});
+          }
+        });
+  }
+
+  /// A FLUSHDB must not erase a key that another database has got since the last check.
+  void check_again(base::Callback<void()> go_on) {
+    if (is_flushdb()) {
+      check([next = std::move(go_on)](FlushWay /*way*/) mutable { next(); });
     } else {
-      hold_requests();
+      go_on();
     }
   }
 
@@ -104,24 +131,28 @@ class RingFlush final : public ClientRequest {
         });
   }
 
-  void submit(unsigned submissions_left) {
-    parts_.dispatcher.submit(
-        {.updates = 1, .is_flush = true},
-        [this, self = shared_from_this(), submissions_left](const BatchResult& results) {
-          OperationResult result = std::move(unpack_results(results).front());
-          Stamp epoch;
-          if (result.outcome != Outcome::Done) {
-            answer(result.outcome, std::move(result.reply));
-          } else if (!decode(result.reply, epoch.time)) {
-            answer(Outcome::Unknown);
-          } else if (!epoch.is_zero()) {
-            spread(epoch);
-          } else if (submissions_left > 1) {
-            submit(submissions_left - 1);
-          } else {
-            answer(Outcome::NotExecuted, "the leader has changed too often; repeat the command");
-          }
-        });
+  /// The log takes a FLUSHDB only at the position from before the last check, so the leader's store
+  /// has been checked with all the entries that precede the flush.
+  void submit() {
+    parts_.dispatcher.submit({.updates = 1, .is_flush = true, .flush_condition = checked_position_},
+                             [this, self = shared_from_this()](const BatchResult& results) {
+                               OperationResult result = std::move(unpack_results(results).front());
+                               Stamp epoch;
+                               if (result.outcome != Outcome::Done) {
+                                 answer(result.outcome, std::move(result.reply));
+                               } else if (!decode(result.reply, epoch.time)) {
+                                 answer(Outcome::Unknown);
+                               } else if (!epoch.is_zero()) {
+                                 spread(epoch);
+                               } else if (++submissions_ < kFlushSubmissionsMax) {
+                                 check_again([this] { submit(); });
+                               } else if (is_flushdb()) {
+                                 walk();
+                               } else {
+                                 answer(Outcome::NotExecuted,
+                                        "the leader has changed too often; repeat the command");
+                               }
+                             });
   }
 
   /// The log has decided, so any leader would complete the flush. The client still waits for the
@@ -145,8 +176,9 @@ class RingFlush final : public ClientRequest {
   /// Asks all members to hold new requests back first. An epoch ends the logs, which would leave
   /// the outcome of their open requests unknown.
   void hold_requests() {
-    const auto join =
-        Join::start([this, self = shared_from_this()](bool /*is_done*/) { start_epoch(); });
+    const auto join = Join::start([this, self = shared_from_this()](bool /*is_done*/) {
+      check_again([this] { start_epoch(); });
+    });
     for (const NodeId member : members_) {
       if (node_.members.is_of_this_release(member)) {
         node_.messenger.call(member, Flush{.holds_requests = true},
@@ -183,6 +215,9 @@ class RingFlush final : public ClientRequest {
   Operation operation_;
   std::vector<NodeId> members_;
   std::set<std::uint32_t> databases_;  // As in FlushCheck.
+  bool is_complete_ = false;           // All members are up, and have answered each check.
+  std::string checked_position_;       // It is empty unless this is a FLUSHDB.
+  unsigned submissions_ = 0;
   bool may_have_run_ = false;  // Some member may have entered an epoch that no log has decided.
 };
 

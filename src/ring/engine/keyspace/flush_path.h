@@ -29,6 +29,7 @@ struct FlushCollaborators {
   const LogTransport& transport;
   const ProtocolSwitch& protocol;
   Dispatcher& dispatcher;
+  Routes& routes;
 };
 
 void coordinate_flush(NodeContext& node, const FlushCollaborators& collaborators,

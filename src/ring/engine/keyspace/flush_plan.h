@@ -13,7 +13,9 @@ namespace kvferry::convergence {
 
 /// The defaults are those of a FLUSHALL on the default ring.
 struct FlushFacts {
-  bool spares_databases = false;     // It is FLUSHDB, and the ring has several databases.
+  bool spares_databases = false;        // It is FLUSHDB, and another database may have keys.
+  bool spares_empty_databases = false;  // It is FLUSHDB, and the other databases must stay empty.
+  bool has_one_datacenter = true;
   bool has_range_of_caches = false;  // All stores of some range are `memory` or memcached.
   bool has_one_log = true;  // One log orders all keys, and its leader can answer this node.
   bool has_earlier_release = false;  // A member lacks protocol 5.
@@ -31,6 +33,9 @@ constexpr FlushWay choose_flush_way(const FlushFacts& facts) noexcept {
   }
   if (facts.has_range_of_caches) {
     return FlushWay::Epoch;  // A late erase only causes misses there.
+  }
+  if (facts.spares_empty_databases && !facts.has_one_datacenter) {
+    return FlushWay::Walk;  // No log orders the overwrites of other datacenters.
   }
   return facts.has_one_log && !facts.has_earlier_release ? FlushWay::Log : FlushWay::Walk;
 }

@@ -48,8 +48,7 @@ bool offers_tail(const NodeContext& node, NodeId id) {
 
 bool has_sound_content(const log::Submission& submission) {
   if (submission.is_flush) {
-    return submission.requests.empty() && !submission.is_read && !submission.is_compound &&
-           !submission.has_watched_keys;
+    return !submission.is_read && !submission.is_compound && !submission.has_watched_keys;
   }
   const std::optional<RequestTraits> traits = examine(submission.requests);
   return traits && (traits->is_read || !submission.is_read) &&

@@ -45,6 +45,8 @@ struct Routing {
   bool is_store_ready = false;   // The store is open, and belongs to this ring.
   bool is_up_to_date = false;    // It also follows or leads the log of each own range.
   bool has_member_list = false;  // All members therefore speak protocol 3.
+  /// A member has an earlier release, whose embedded stores hold only short keys.
+  bool needs_short_keys = false;
   /// A majority of the members has other ring settings, so this node's bucket types may be wrong.
   bool is_outvoted = false;
   Releases releases = Releases::Unknown;

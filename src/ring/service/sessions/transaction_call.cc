@@ -7,8 +7,8 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/reply_lifter.h"
+#include "core/protocol/redis_commands/selection.h"
 #include "core/protocol/redis_commands/waiting.h"
-#include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/compound.h"
 #include "ring/model/key_name.h"
@@ -71,13 +71,11 @@ TransactionCall::TransactionCall(const SessionContext& context, call::Call& call
     }
     return !stand_in_;
   });
-  std::int64_t database = block.database;
+  std::uint32_t database = block.database;
   steps_.reserve(block.commands.size());
   redis::for_each_request(block, [&](redis::Request request) {
-    if (request.command.id == redis::Id::Select) {
-      resp::read_integer(request.args[1], database);
-    }
-    request.database = static_cast<std::uint32_t>(database);
+    database = redis::database_after(request.command, request.args, database);
+    request.database = database;
     add(request);
     return true;
   });

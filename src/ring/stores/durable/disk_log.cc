@@ -24,7 +24,7 @@ class DiskItems final : public Items {
     if (command.words.empty()) {
       transaction_.run_memcached(command.text, reply_);
     } else {
-      transaction_.run_redis_words(command.words, reply_);
+      transaction_.run_redis_words(command.words, command.database, reply_);
     }
     return reply_;
   }

@@ -9,6 +9,7 @@
 #include "ring/stores/resp_text.h"
 #include "ring/stores/server_store.h"
 #include "ring/stores/values.h"
+#include "store/durable/layout.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -83,10 +84,11 @@ void DiskReplica::set_expiry(std::string_view key, Expiry expiry) {
   }
 }
 
-std::string DiskReplica::run(std::string_view command) {
+std::string DiskReplica::run(std::string_view command, std::span<const std::string> keys) {
   std::string reply;
   if (is_redis_) {
-    transaction_.run_redis(command, reply);
+    transaction_.run_redis(command, keys.empty() ? 0 : base::store_database_of(keys.front()),
+                           reply);
   } else {
     transaction_.run_memcached(command, reply);
   }
@@ -111,7 +113,7 @@ Inspection DiskReplica::read(std::span<const std::string> keys, std::string_view
   CommandNotes notes;
   const std::string_view error =
       dialect_.append_client_command(adapted, command, std::nullopt, notes);
-  const std::string reply = error.empty() ? run(adapted) : std::string(error);
+  const std::string reply = error.empty() ? run(adapted, keys) : std::string(error);
   if (!error.empty() || (notes.shows_presence && dialect_.is_error(reply))) {
     return {.outcome = StoreOutcome::Rejected, .reply = reply};
   }
@@ -171,7 +173,7 @@ Written DiskReplica::run_commands(const Write& write, std::uint64_t& cas) {
     CommandNotes notes;
     const std::string_view error = dialect_.append_client_command(
         adapted, write.commands[i], is_cas_known ? std::optional(cas) : std::nullopt, notes);
-    const std::string reply = error.empty() ? run(adapted) : std::string(error);
+    const std::string reply = error.empty() ? run(adapted, write.keys) : std::string(error);
     if (!error.empty() || (write.is_overwrite && dialect_.is_error(reply))) {
       return rolled_back_write(reply, i);
     }
@@ -239,15 +241,23 @@ void DiskReplica::walk(std::uint32_t first, std::uint32_t last, const KeyVisitor
       });
 }
 
+/// A cursor is the database's, plus its number times kCursorEnd.
 ScanPage DiskReplica::scan(std::string_view cursor) {
   ScanPage page{.outcome = StoreOutcome::Done};
+  const std::uint64_t from = base::leading_number(cursor);
+  auto database = static_cast<std::uint32_t>(from / durable::kCursorEnd % base::kStoreDatabases);
   const std::uint64_t next =
-      transaction_.scan_items(base::leading_number(cursor), kScanPageKeys,
+      transaction_.scan_items(database, from % durable::kCursorEnd, kScanPageKeys,
                               [&page](std::string_view key, const durable::Item& /*item*/) {
                                 page.keys.emplace_back(key);
                               });
-  if (next != 0) {
-    page.cursor = Decimal(next).text();
+  if (next == 0) {
+    do {
+      ++database;
+    } while (database < base::kStoreDatabases && transaction_.item_count(database) == 0);
+  }
+  if (database < base::kStoreDatabases) {
+    page.cursor = Decimal((database * durable::kCursorEnd) + next).text();
   }
   return page;
 }

@@ -50,7 +50,7 @@ class DiskReplica {
   /// Returns the versions of the keys in the segments from `first` to `last`. A segment is a range
   /// of key hashes.
   Listing list(std::uint32_t first, std::uint32_t last);
-  /// Visits the values of those segments, with one scan in the order of their hashes. A value that
+  /// Visits the values of those segments, with one scan for each database. A value that
   /// has expired, or lacks its version as large ones and those of layout 2 do, gets version zero.
   void walk(std::uint32_t first, std::uint32_t last, const KeyVisitor& visit);
   /// Returns one page of the keys that are present. A walk begins and ends with an empty cursor.
@@ -65,7 +65,8 @@ class DiskReplica {
   Expiry find_expiry(std::string_view key);
   void set_expiry(std::string_view key, Expiry expiry);
   bool has_passed(Expiry expiry) const;
-  std::string run(std::string_view command);
+  /// The command runs in the database of the first of `keys`.
+  std::string run(std::string_view command, std::span<const std::string> keys);
   /// Runs the commands of `write`, and updates `cas`, the CAS value of its first key.
   Written run_commands(const Write& write, std::uint64_t& cas);
 

@@ -106,7 +106,7 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
   return StoreOpening{.state = std::move(header->state),
                       .is_intact = is_intact,
                       .has_records = has_version_records(transaction),
-                      .has_data = transaction.item_count() != 0,
+                      .has_data = transaction.item_count(std::nullopt) != 0,
                       .format = std::string(kDurableFormat),
                       .hard_states = read_disk_hard_states(transaction),
                       // Each commit is atomic, so even an old copy has the data of its positions.
@@ -139,8 +139,8 @@ bool is_disk_trusted(durable::Transaction& transaction) {
   return transaction.find_record(kTrustRecordKey).has_value();
 }
 
-void forget_disk_version(durable::Transaction& transaction, std::string_view key) {
-  if (key.empty()) {
+void forget_disk_version(durable::Transaction& transaction, std::optional<std::string_view> key) {
+  if (!key) {
     const std::optional<std::string> header(transaction.find_record(kHeaderRecordKey));
     transaction.clear_records();
     if (header) {
@@ -148,8 +148,8 @@ void forget_disk_version(durable::Transaction& transaction, std::string_view key
     }
     return;
   }
-  if (transaction.find_version(key)) {
-    transaction.set_version(key, {});
+  if (transaction.find_version(*key)) {
+    transaction.set_version(*key, {});
     transaction.remove_record(kTrustRecordKey);
   }
 }

@@ -35,7 +35,7 @@ void sync_disk_state(durable::Transaction& transaction, const std::string& path)
 bool is_disk_trusted(durable::Transaction& transaction);
 
 /// Removes the version of a key that a command has changed outside the engine, or all versions if
-/// `key` is empty. This is the durable::Policy::on_command_change of a node's database.
-void forget_disk_version(durable::Transaction& transaction, std::string_view key);
+/// there is no `key`. This is the durable::Policy::on_command_change of a node's database.
+void forget_disk_version(durable::Transaction& transaction, std::optional<std::string_view> key);
 
 }  // namespace kvferry::convergence

@@ -197,7 +197,14 @@ class DurableStore final : public ServerStore {
     inspect({}, Detail::VersionOnly, [this, finish = std::move(done)](Inspection&& found) mutable {
       const durable::Figures figures = database_->figures();
       const bool can_clear = figures.is_writable || figures.is_full;
-      finish({.outcome = found.outcome, .any = can_clear ? "" : error_reply(kDurableWriteRefusal)});
+      FlushRefusals refusals{.outcome = found.outcome,
+                             .any = can_clear ? "" : error_reply(kDurableWriteRefusal)};
+      for (std::uint32_t number = 1; number < figures.databases.size(); ++number) {
+        if (figures.databases[number].items != 0) {
+          refusals.databases.push_back(number);
+        }
+      }
+      finish(std::move(refusals));
     });
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
@@ -359,7 +366,7 @@ class DurableStore final : public ServerStore {
         },
         [path = database_->path(), state = state_, is_relaxed, wipes](DiskReplica& disk) {
           if (wipes) {
-            disk.transaction().clear_items();
+            disk.transaction().clear_items(std::nullopt);
             disk.transaction().clear_records();
             disk.known_records().forget();
           }
@@ -449,6 +456,7 @@ class DurableStore final : public ServerStore {
             " have an unknown format; run the release that wrote them, or empty the directory");
       return;
     }
+    opening->databases = string_store_databases(context_);
     stage_ = Stage::Open;
     refill_ = Refill::None;
     stalled_ticks_ = 0;

@@ -144,6 +144,7 @@ class ScriptCatalog {
   std::uint32_t histories_given_up = 0;         // As in Routing.
   std::atomic<bool> holds_strings{false};       // The store is an embedded or a durable one.
   std::atomic<bool> has_earlier_member{false};  // See Routing::Releases.
+  std::atomic<bool> needs_short_keys{false};    // As in Routing.
   LibrarySet libraries;
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 

@@ -15,9 +15,9 @@ const EffectKey* sole_replaced_key(const Effect& effect) {
 
 }  // namespace
 
-void StringApplication::run_text(Items& items) {
+void StringApplication::run_text(std::string_view key, Items& items) {
   planner_.plan(text_, std::nullopt, false);
-  items.run(planner_.command());
+  items.run(planner_.command(key));
   text_.clear();
 }
 
@@ -35,7 +35,7 @@ bool StringApplication::run_commands(const Effect& effect, Items& items, Expiry&
       is_same = items.probe(key.name, false, kAbsent).expiry != kAbsent && is_same;
     } else if (!key.version.is_zero()) {
       dialect.append_delete(text_, key.name);
-      run_text(items);
+      run_text(key.name, items);
     }
   }
   if (effect.command.empty()) {
@@ -46,13 +46,14 @@ bool StringApplication::run_commands(const Effect& effect, Items& items, Expiry&
   if (!plan.error.empty()) {
     return false;
   }
-  is_same = planner_.proves_change(plan, items.run(planner_.command())) && is_same;
+  is_same =
+      planner_.proves_change(plan, items.run(planner_.command(first_key_of(effect)))) && is_same;
   expiry = plan.expiry;
   if (effect.kind == Effect::Kind::KeepsExpiry && !effect.keys.empty() &&
       effect.keys.front().expiry >= 0) {
     expiry = effect.keys.front().expiry;
     dialect.append_expiry(text_, effect.keys.front().name, expiry);
-    run_text(items);
+    run_text(first_key_of(effect), items);
   }
   return is_same;
 }
@@ -111,7 +112,7 @@ LogApplied StringApplication::run(Items& items) {
 void StringApplication::discard_missed(Items& items) {
   for (const std::string_view key : missed_keys_) {
     planner_.dialect().append_delete(text_, key);
-    run_text(items);
+    run_text(key, items);
   }
 }
 

@@ -33,8 +33,8 @@ class StringApplication {
   /// Returns whether the effect had the same result as on the leader. `expiry` receives the expiry
   /// time of its key, as far as the effect names one.
   bool run_commands(const Effect& effect, Items& items, Expiry& expiry);
-  /// Runs the command in `text_`, and empties that.
-  void run_text(Items& items);
+  /// Runs the command in `text_` on `key`, and empties that.
+  void run_text(std::string_view key, Items& items);
 
   const std::span<const LogStep> steps_;
   CommandPlanner planner_;

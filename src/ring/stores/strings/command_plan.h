@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/store_keys.h"
 #include "ring/stores/strings/items.h"
 
 namespace kvferry::convergence {
@@ -36,8 +37,8 @@ struct CommandPlan {
   CommandNotes notes{};
   std::uint32_t flags = 0;
   std::string_view value{};
-  std::string_view target{};  // If it is set, the command only reads its other keys.
-  Expiry expiry = kAbsent;    // The time that a memcached command names, if any.
+  std::optional<std::string_view> target{};  // If it is set, the command only reads its other keys.
+  Expiry expiry = kAbsent;                   // The time that a memcached command names, if any.
 
   bool probes_before() const noexcept {
     return change == Change::Edits || change == Change::Touches;
@@ -45,7 +46,9 @@ struct CommandPlan {
   bool probes_after() const noexcept {
     return probes_before() || change == Change::Stores || change == Change::Computes;
   }
-  bool writes(std::string_view key) const noexcept { return target.empty() || key == target; }
+  bool writes(std::string_view key) const noexcept {
+    return !target || base::plain_key_of(key) == *target;
+  }
 };
 
 class CommandPlanner {
@@ -64,8 +67,11 @@ class CommandPlanner {
   CommandPlan plan(std::string_view text, std::optional<std::uint64_t> cas, bool needs_change);
   /// Appends a word to the Redis command of the last plan.
   void append_word(std::string word);
-  /// Returns the command of the last plan, as the store must receive it.
-  StoreCommand command() const noexcept { return {.text = text_, .words = words_}; }
+  /// Returns the command of the last plan, as the store must receive it. It runs in the database of
+  /// `key`.
+  StoreCommand command(std::string_view key) const noexcept {
+    return {.text = text_, .words = words_, .database = base::store_database_of(key)};
+  }
   bool proves_change(const CommandPlan& plan, std::string_view reply) const;
 
  private:

@@ -49,11 +49,16 @@ CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
 CommandPlan StringExecution::plan_command(const LogRequest& request, Items& items) {
   const Dialect& dialect = planner_.dialect();
   const bool is_write = request.kind != LogRequest::Kind::Read;
-  const auto is_storable = [&dialect](std::string_view key) { return dialect.can_store(key); };
+  const bool needs_short_keys = planner_.is_redis() && scripts_.setting().needs_short_keys;
+  const auto is_storable = [&](std::string_view key) {
+    return needs_short_keys ? base::is_short_name(key) : dialect.can_store(key);
+  };
   if (request.keys.empty() || !std::ranges::all_of(request.keys, is_storable)) {
-    return planner_.is_redis() && needs_no_key(request.command)
-               ? planner_.plan(request.command, std::nullopt, false)
-               : CommandPlan{.error = dialect.error_of(Refusal::BadKey)};
+    const bool has_database = base::database_of(first_key_of(request)) < base::kStoreDatabases;
+    if (planner_.is_redis() && has_database && needs_no_key(request.command)) {
+      return planner_.plan(request.command, std::nullopt, false);
+    }
+    return {.error = needs_short_keys ? short_keys_reply() : dialect.error_of(Refusal::BadKey)};
   }
   std::optional<std::uint64_t> cas;
   if (request.kind == LogRequest::Kind::Update && !planner_.is_redis()) {
@@ -70,7 +75,7 @@ void StringExecution::rehearse(const LogRequest& request, const CommandPlan& pla
   if (plan.probes_before()) {
     items.probe(request.keys.front(), false, kAbsent);
   }
-  items.run(planner_.command());
+  items.run(planner_.command(first_key_of(request)));
   for (const std::string_view key : request.keys) {
     if (plan.probes_after() && plan.writes(key)) {
       items.probe(key, plan.change == CommandPlan::Change::Computes, plan.expiry);
@@ -90,7 +95,7 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
   }
   const Expiry before =
       plan.probes_before() ? items.probe(request.keys.front(), false, kAbsent).expiry : kPersistent;
-  const std::string_view reply = items.run(planner_.command());
+  const std::string_view reply = items.run(planner_.command(first_key_of(request)));
   if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
     record_script(at, reply, items);
     return;
@@ -140,9 +145,6 @@ void StringExecution::record_script(const Cursor& at, std::string_view report, I
   scripts_.is_transaction_stopped = is_stopped;
   effect_.keys.resize(1);
   for (const auto& [key, item] : changes_) {
-    if (!dialect.can_store(key)) {
-      continue;  // The store has refused to delete it.
-    }
     Expiry expiry = kAbsent;
     text_.clear();
     if (item) {

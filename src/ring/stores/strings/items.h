@@ -25,6 +25,7 @@ inline constexpr std::string_view kJoinedNote = "+";
 struct StoreCommand {
   std::string_view text{};
   std::span<const std::string_view> words{};  // Only in Redis's protocol.
+  std::uint32_t database = 0;
 };
 
 /// All keys must satisfy Dialect::can_store(), except those for prefetch().

@@ -7,9 +7,10 @@
 #include <vector>
 
 #include "core/base/clock.h"
+#include "core/base/store_keys.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
-#include "ring/model/key_name.h"
+#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/strings/peer_limit.h"
@@ -29,15 +30,17 @@ constexpr base::Millis kEngineScriptTimeMax{150};
 constexpr script::TimeLimit kEngineWorkLimit{.cpu = base::Millis(60), .elapsed = base::Millis(200)};
 constexpr script::TimeLimit kDiskWorkLimit{.cpu = base::Millis(750), .elapsed = base::Millis(750)};
 
-std::string error_line(std::string_view text) {
-  return std::string("-").append(text).append("\r\n");
-}
-
 }  // namespace
 
 ScriptSetting ScriptSetting::of(const NodeStoreOptions& options) {
   return {.hash_tag = options.hash_tag,
-          .has_earlier_member = options.scripts != nullptr && options.scripts->has_earlier_member};
+          .has_earlier_member = options.scripts != nullptr && options.scripts->has_earlier_member,
+          .needs_short_keys = options.scripts != nullptr && options.scripts->needs_short_keys};
+}
+
+std::string_view short_keys_reply() {
+  static const std::string kReply = redis_error_line(base::kShortKeysError);
+  return kReply;
 }
 
 bool is_script_command(std::string_view command) noexcept {
@@ -47,8 +50,8 @@ bool is_script_command(std::string_view command) noexcept {
 }
 
 std::string_view LoggedScripts::admit() {
-  static const std::string kEarlierRelease = error_line(script::kEarlierReleaseError);
-  static const std::string kAfterStop = error_line(script::kAfterStopError);
+  static const std::string kEarlierRelease = redis_error_line(script::kEarlierReleaseError);
+  static const std::string kAfterStop = redis_error_line(script::kAfterStopError);
   if (setting_.has_earlier_member) {
     return kEarlierRelease;
   }
@@ -74,8 +77,8 @@ std::string LoggedScripts::terms(const LogWork& work, bool is_read) const {
       {.is_logged = true,
        .is_read = is_read,
        .limits_keys = work.has_other_ranges,
+       .needs_short_keys = setting_.needs_short_keys,
        .hash_tag = setting_.hash_tag,
-       .reserved_prefix = kDatabaseMark,
        .item_bytes_max = limit > kItemOverheadBytesMax ? limit - kItemOverheadBytesMax : limit,
        .time_max = setting_.runs_on_engine_thread ? time_left : base::Millis()});
 }
@@ -86,8 +89,7 @@ void append_unlogged_script(std::string& out, std::string_view command) {
     out += command;  // The store reports that it is malformed.
     return;
   }
-  const std::string terms =
-      script::terms_word({.reserved_prefix = kDatabaseMark, .time_max = kEngineScriptTimeMax});
+  const std::string terms = script::terms_word({.time_max = kEngineScriptTimeMax});
   words.emplace_back(terms);
   resp::append_request(words, out);
 }

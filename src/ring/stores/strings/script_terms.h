@@ -18,6 +18,7 @@ struct ScriptSetting {
   std::string hash_tag{};
   /// Such a member passes on whatever a client sends, so a script's caller could be forged.
   bool has_earlier_member = false;
+  bool needs_short_keys = false;  // A member's store holds no others.
 
   bool runs_on_engine_thread = true;
   /// The scripts of one work run without a pause, and therefore share their time.
@@ -29,11 +30,15 @@ struct ScriptSetting {
 /// Whether `command`, which may be any bytes, is EVAL, EVALSHA or a read-only form of them.
 bool is_script_command(std::string_view command) noexcept;
 
+/// Returns the reply to a request that ScriptSetting::needs_short_keys forbids.
+std::string_view short_keys_reply();
+
 /// Gives the scripts of one LogWork their terms.
 class LoggedScripts {
  public:
   explicit LoggedScripts(ScriptSetting setting) : setting_(std::move(setting)) {}
 
+  const ScriptSetting& setting() const noexcept { return setting_; }
   /// Call it just before a script would run. Returns the reply if it must not, and otherwise "".
   std::string_view admit();
   /// Returns the last word of the admitted script (store/script/ring_form.h).

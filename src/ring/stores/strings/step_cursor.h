@@ -20,6 +20,12 @@ inline std::string_view key_name(const EffectKey& key) noexcept {
   return key.name;
 }
 
+/// Returns "" for an element without keys.
+template <typename Element>
+std::string_view first_key_of(const Element& element) noexcept {
+  return element.keys.empty() ? std::string_view() : key_name(element.keys.front());
+}
+
 inline bool needs_isolation(const LogRequest& request) noexcept {
   return request.is_joined;
 }
@@ -50,7 +56,7 @@ class StepCursor {
       next();
     }
     while (count < keys.size() && next()) {
-      keys[count++] = element_.keys.empty() ? "" : key_name(element_.keys.front());
+      keys[count++] = first_key_of(element_);
       if (needs_isolation(element_)) {
         items.set_isolated(true);
       }

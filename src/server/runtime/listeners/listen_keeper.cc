@@ -9,6 +9,7 @@
 #include "config/access_reader.h"
 #include "config/syntax/secret.h"
 #include "core/acl/password.h"
+#include "core/base/store_keys.h"
 #include "core/net/listen_address.h"
 #include "core/net/listener_registry.h"
 #include "proxy/front/redis/commands/cluster_face.h"
@@ -99,7 +100,7 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   if (is_store) {
     options.resp.passes_unknown = false;
     options.resp.streams_values = false;
-    options.resp.databases = 1;
+    options.resp.databases = base::kStoreDatabases;
     // The limit allows several values of the largest size, plus the rest of the request.
     options.resp.gather_bytes_max =
         kStoreRequestItems * model.process.store.item_limit_of(pool) + kStoreRequestBytesMin;
@@ -214,8 +215,12 @@ std::uint32_t fewest_databases(const config::Model& model, const route::RouteSpe
       return;
     }
     const config::PoolConfig* const pool = model.find_pool(each.pool_name);
-    const bool is_redis = pool != nullptr && pool->is_redis();
-    databases = std::min(databases, is_redis ? pool->options.redis.databases : 1U);
+    if (pool != nullptr && pool->protocol == config::PoolProtocol::Store) {
+      databases = std::min(databases, base::kStoreDatabases);
+    } else {
+      const bool is_redis = pool != nullptr && pool->is_redis();
+      databases = std::min(databases, is_redis ? pool->options.redis.databases : 1U);
+    }
   });
   return databases;
 }

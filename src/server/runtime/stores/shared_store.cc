@@ -119,7 +119,7 @@ base::Result<void> SharedStore::start_empty(const base::Error& error) {
   if (options_.on_bad_snapshot == config::OnBadSnapshot::Refuse || is_interrupted_()) {
     return error;
   }
-  items_.flush(base::kNever, clock_.now());
+  items_.clear(std::nullopt, clock_.now());
   log_.write(base::LogLevel::Error, "store", "starts without its snapshot",
              {{"error", error.text()}});
   return {};

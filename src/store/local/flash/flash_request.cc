@@ -10,6 +10,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/effect.h"
 #include "core/protocol/redis_commands/key_spec.h"
+#include "core/protocol/redis_commands/selection.h"
 #include "core/request/key_effect.h"
 #include "core/request/redis_answers.h"
 #include "store/cache/overdraft.h"
@@ -189,8 +190,7 @@ FlashRequest::Room FlashRequest::find_room() {
 }
 
 FlashRequest::Room FlashRequest::find_room_for(std::string_view key, std::uint64_t value_bytes) {
-  if (key.empty() || key.size() > store::kKeyBytesMax ||
-      !items().should_wait(store::Key(key), value_bytes)) {
+  if (key.size() > base::kStoreNameBytesMax || !items().should_wait(store::Key(key), value_bytes)) {
     return Room::Granted;
   }
   // Writes wait only while half of the memory budget is free, because they hold their values, and
@@ -452,9 +452,13 @@ std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& 
                                                        bool has_replaced_keys) {
   if (keys_.capacity() > redis::kKeysKept) {
     std::vector<std::string_view>().swap(keys_);
+    std::string().swap(names_);
   }
   keys_.clear();
+  names_.clear();
+  std::uint32_t database = ask.is_block() ? ask.block->database : ask.request->database;
   const auto add_keys = [&](const redis::Request& request) {
+    database = redis::database_after(request.command, request.args, database);
     if (!filter(request) || !redis::has_good_count(request.command, request.arg_count)) {
       return true;
     }
@@ -462,8 +466,11 @@ std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& 
     for (const redis::KeyPlace& place : places_.all()) {
       const bool is_replaced =
           (place.access & (redis::kAccessOw | redis::kAccessAccess)) == redis::kAccessOw;
-      if (has_replaced_keys || !is_replaced) {
-        keys_.push_back(request.args[place.index]);
+      const std::string_view key = request.args[place.index];
+      if ((has_replaced_keys || !is_replaced) && base::store_key_refusal(key).empty()) {
+        const std::size_t begin = names_.size();
+        base::append_key_name(names_, database, key);
+        keys_.push_back(std::string_view(names_).substr(begin));
       }
     }
     return true;
@@ -472,6 +479,11 @@ std::span<const std::string_view> RedisKeyFinder::find(const request::RedisAsk& 
     redis::for_each_request(*ask.block, add_keys);
   } else {
     add_keys(*ask.request);
+  }
+  std::string_view rest = names_;  // The buffer may have moved since the views were made.
+  for (std::string_view& key : keys_) {
+    key = rest.substr(0, key.size());
+    rest.remove_prefix(key.size());
   }
   return keys_;
 }

@@ -35,8 +35,8 @@
 
 namespace kvferry::local {
 
-/// Finds keys in Redis commands and transactions. Each result holds views of the request, and is
-/// valid until the next call.
+/// Finds the names of the keys in Redis commands and transactions. Each result is valid until the
+/// next call.
 class RedisKeyFinder {
  public:
   /// A command that is not known to do without its keys' values counts as needing them.
@@ -51,6 +51,7 @@ class RedisKeyFinder {
 
   redis::KeyPlaces places_;
   std::vector<std::string_view> keys_;
+  std::string names_;
 };
 
 /// A client's later keys and requests are read ahead while their values fit in this.

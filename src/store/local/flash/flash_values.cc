@@ -15,7 +15,7 @@ constexpr std::size_t kValueBucketsKept = 256;
 FlashValues::Attempt FlashValues::attempt(store::Loan& loan, std::string_view key,
                                           std::size_t bytes_max) {
   borrowed_.reset();
-  if (key.empty() || key.size() > store::kKeyBytesMax) {
+  if (!store::fits_flash(key)) {
     return {};
   }
   const store::Key hashed(key);

@@ -1,6 +1,7 @@
 // Commands without keys that a transaction may contain.
 #include <string>
 
+#include "core/protocol/resp/integer.h"
 #include "store/local/redis/store_commands.h"
 
 namespace kvferry::local {
@@ -23,12 +24,15 @@ void StoreCommands::ping(Request& request) {
   }
 }
 
-/// The store has only database 0.
+/// The caller follows the change with redis::database_after().
 void StoreCommands::select(Request& request) {
-  if (request.args[1] == "0") {
-    request.reply.simple("OK");
+  std::int64_t database = 0;
+  if (!resp::read_integer(request.args[1], database)) {
+    request.reply.error(kNoIntegerError);
+  } else if (database < 0 || database >= base::kStoreDatabases) {
+    request.reply.error(base::kNoDatabaseError);
   } else {
-    request.reply.error("ERR DB index is out of range");
+    request.reply.simple("OK");
   }
 }
 

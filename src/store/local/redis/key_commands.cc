@@ -21,8 +21,10 @@ std::uint64_t cursor_of(const store::WalkPlace& place) {
   return place.bucket * store::kShardsMax + place.shard;
 }
 
-store::WalkPlace place_of(std::uint64_t cursor) {
-  return {.shard = cursor % store::kShardsMax, .bucket = cursor / store::kShardsMax};
+store::WalkPlace place_of(std::uint64_t cursor, std::uint32_t database) {
+  return {.shard = cursor % store::kShardsMax,
+          .bucket = cursor / store::kShardsMax,
+          .database = database};
 }
 
 struct KeyCollector {
@@ -33,17 +35,19 @@ struct KeyCollector {
 
   void on_item(const store::ItemView& item) {
     ++seen;
-    if (options.has_strings && resp::matches_glob(options.pattern, item.key)) {
-      keys.emplace_back(item.key);
-      key_bytes += sizeof(std::string) + item.key.size();
+    const std::string_view key = base::plain_key_of(item.key);
+    if (options.has_strings && resp::matches_glob(options.pattern, key)) {
+      keys.emplace_back(key);
+      key_bytes += sizeof(std::string) + key.size();
     }
   }
 };
 
 /// Collects a consistent snapshot of all keys. Returns false if they exceed kKeysBytesMax.
-bool collect_all_keys(store::Store& store, base::Instant now, KeyCollector& found) {
+bool collect_all_keys(store::Store& store, std::uint32_t database, base::Instant now,
+                      KeyCollector& found) {
   const store::StoreHold hold(store);
-  store::WalkPlace place;
+  store::WalkPlace place{.database = database};
   for (bool goes_on = true; goes_on && found.key_bytes <= kKeysBytesMax;) {
     goes_on = store.walk(place, now, store::ItemVisitor::to<&KeyCollector::on_item>(&found));
   }
@@ -51,7 +55,8 @@ bool collect_all_keys(store::Store& store, base::Instant now, KeyCollector& foun
 }
 
 /// Parses the options of COPY. Returns the error, or an empty text.
-std::string_view read_copy_options(std::span<const std::string_view> words, bool& may_replace) {
+std::string_view read_copy_options(std::span<const std::string_view> words, std::uint32_t selected,
+                                   bool& may_replace) {
   for (std::size_t i = 0; i < words.size(); ++i) {
     std::int64_t database = 0;
     if (is_word(words[i], "replace")) {
@@ -60,8 +65,10 @@ std::string_view read_copy_options(std::span<const std::string_view> words, bool
       return kSyntaxError;
     } else if (!resp::read_integer(words[++i], database)) {
       return kNoIntegerError;
-    } else if (database != 0) {
-      return "ERR DB index is out of range";
+    } else if (database < 0 || database >= base::kStoreDatabases) {
+      return base::kNoDatabaseError;
+    } else if (database != selected) {
+      return "ERR kvferry: the store cannot copy a key between databases; use GET and SET";
     }
   }
   return {};
@@ -77,7 +84,7 @@ struct KeyChooser {
     ++count;
     random = random * 6364136223846793005ULL + 1442695040888963407ULL;
     if ((random >> 33) % count == 0) {
-      key.assign(item.key);
+      key.assign(base::plain_key_of(item.key));
     }
   }
 };
@@ -158,7 +165,8 @@ void StoreCommands::rename(Request& request) {
 
 void StoreCommands::copy(Request& request) {
   bool may_replace = false;
-  if (const std::string_view error = read_copy_options(request.args.subspan(3), may_replace);
+  if (const std::string_view error =
+          read_copy_options(request.args.subspan(3), request.database, may_replace);
       !error.empty()) {
     request.reply.error(error);
   } else if (request.args[1] == request.args[2]) {
@@ -172,7 +180,7 @@ void StoreCommands::copy(Request& request) {
 void StoreCommands::keys(Request& request) {
   const ScanOptions options{.pattern = request.args[1]};
   KeyCollector found{.options = options, .keys = {}};
-  if (!collect_all_keys(store_, request.now, found)) {
+  if (!collect_all_keys(store_, request.database, request.now, found)) {
     request.reply.error("ERR kvferry: too many keys match for one reply; use SCAN");
     request.outcome = Outcome::Refused;
     return;
@@ -196,7 +204,7 @@ void StoreCommands::scan(Request& request) {
     request.reply.error(error);
     return;
   }
-  store::WalkPlace place = place_of(cursor);
+  store::WalkPlace place = place_of(cursor, request.database);
   KeyCollector found{.options = options, .keys = {}};
   bool goes_on = true;
   const std::int64_t places_max = options.count > kScanPlacesMax / kScanPlacesPerItem
@@ -216,15 +224,15 @@ void StoreCommands::scan(Request& request) {
 
 void StoreCommands::count_all(Request& request) {
   const store::StoreHold hold(store_);
-  const store::StoreStats stats = store_.snapshot();
-  request.reply.integer(static_cast<std::int64_t>(stats.curr_items - stats.hidden_items));
+  request.reply.integer(
+      static_cast<std::int64_t>(store_.snapshot().databases[request.database].items));
 }
 
 void StoreCommands::random_key(Request& request) {
   random_state_ = random_state_ * 6364136223846793005ULL + 1442695040888963407ULL;
   KeyChooser chooser{.random = random_state_, .key = {}};
   const store::StoreHold hold(store_);
-  if (store_.visit_any(random_state_ >> 16, request.now,
+  if (store_.visit_any(random_state_ >> 16, request.database, request.now,
                        store::ItemVisitor::to<&KeyChooser::on_item>(&chooser))) {
     request.reply.bulk(chooser.key);
   } else {
@@ -239,7 +247,8 @@ void StoreCommands::flush(Request& request) {
     request.reply.error(kSyntaxError);
     return;
   }
-  store_.flush(base::kNever, request.now);
+  const bool is_for_all = request.command.id == redis::Id::Flushall;
+  store_.clear(is_for_all ? std::nullopt : std::optional(request.database), request.now);
   request.reply.simple("OK");
 }
 

@@ -17,10 +17,6 @@ namespace {
 constexpr std::size_t kFetchedBytesKept = std::size_t{4} << 20;
 constexpr std::size_t kFetchedBytesMax = std::size_t{64} << 20;
 
-bool is_storable(std::string_view key) {
-  return !key.empty() && key.size() <= store::kKeyBytesMax;
-}
-
 }  // namespace
 
 ScriptStorage::ScriptStorage(store::Store& store, StoreCommands& commands, std::int64_t now_ms,
@@ -36,10 +32,12 @@ ScriptStorage::ScriptStorage(store::Store& store, StoreCommands& commands, std::
   }
 }
 
-void ScriptStorage::hold(script::Words keys) {
+void ScriptStorage::hold(script::Words keys, std::uint32_t database) {
   store::ShardSet shards;
-  for (const std::string_view name : keys) {
-    const store::Key key(name);
+  for (const std::string_view plain : keys) {
+    value_.clear();
+    base::append_key_name(value_, database, plain);
+    const store::Key key(value_);
     shards.add(key);
     held_.set(shard_of(key));
   }
@@ -61,7 +59,7 @@ bool ScriptStorage::admit(const redis::Command& command, script::Words keys) {
       keys, [this](std::string_view key) { return held_[shard_of(store::Key(key))]; });
 }
 
-void ScriptStorage::run(script::Words words, resp::ReplyWriter& reply,
+void ScriptStorage::run(script::Words words, std::uint32_t database, resp::ReplyWriter& reply,
                         const std::string& /*text*/) {
   drop_fetched_above(kFetchedBytesKept);
   const redis::Request request{.command = *command_,
@@ -75,11 +73,9 @@ void ScriptStorage::run(script::Words words, resp::ReplyWriter& reply,
           "ERR kvferry: the values on flash do not fit in a script's memory; name fewer keys");
       return;
     }
-    if (is_storable(key)) {
-      fetch(store::Key(key));
-    }
+    fetch(store::Key(key));
   }
-  commands_.run(words, now_ms_, reply);
+  commands_.run(words, database, now_ms_, reply);
 }
 
 void ScriptStorage::on_item(const store::ItemView& view) {
@@ -102,9 +98,6 @@ void ScriptStorage::on_item(const store::ItemView& view) {
 }
 
 std::optional<script::Item> ScriptStorage::find(std::string_view key) {
-  if (!is_storable(key)) {
-    return std::nullopt;
-  }
   const store::Key hashed(key);
   if (loan_) {
     drop_fetched_above(kFetchedBytesKept);
@@ -122,10 +115,8 @@ std::size_t ScriptStorage::value_bytes(std::string_view key) {
     void on_item(const store::ItemView& view) { bytes = view.value_bytes; }
   };
   Visit visit;
-  if (is_storable(key)) {
-    store_.read(store::Key(key), {.is_use = false, .needs_value = false}, now_,
-                store::ItemVisitor::to<&Visit::on_item>(&visit));
-  }
+  store_.read(store::Key(key), {.is_use = false, .needs_value = false}, now_,
+              store::ItemVisitor::to<&Visit::on_item>(&visit));
   return visit.bytes;
 }
 

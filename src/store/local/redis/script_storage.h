@@ -36,12 +36,13 @@ class ScriptStorage final : public script::Storage, private store::Lender {
   virtual ~ScriptStorage() = default;
 
   /// Call one of these before the script runs. They block until they have the locks.
-  void hold(script::Words keys);
+  void hold(script::Words keys, std::uint32_t database);
   void hold_all();
 
   // script::Storage
   bool admit(const redis::Command& command, script::Words keys) override;
-  void run(script::Words words, resp::ReplyWriter& reply, const std::string& text) override;
+  void run(script::Words words, std::uint32_t database, resp::ReplyWriter& reply,
+           const std::string& text) override;
   std::optional<script::Item> find(std::string_view key) override;
   std::size_t value_bytes(std::string_view key) override;
   std::size_t capacity_bytes() const override { return store_.limit_bytes(); }

@@ -46,10 +46,15 @@ bool all_keys(const redis::Command& command, std::span<const std::string_view> a
   return true;
 }
 
-bool has_good_keys(const redis::Command& command, std::span<const std::string_view> args) {
-  return all_keys(command, args, [](std::string_view key) {
-    return !key.empty() && key.size() <= store::kKeyBytesMax;
+/// Returns the error for the first key that the store refuses, or "".
+std::string_view refusal_of_keys(const redis::Command& command,
+                                 std::span<const std::string_view> args) {
+  std::string_view refusal;
+  all_keys(command, args, [&refusal](std::string_view key) {
+    refusal = base::store_key_refusal(key);
+    return refusal.empty();
   });
+  return refusal;
 }
 
 void add_key_shards(const redis::Command& command, std::span<const std::string_view> args,
@@ -149,11 +154,36 @@ StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) 
 const redis::Command* StoreCommands::find_runnable(std::span<const std::string_view> args) {
   const redis::Command* const command = redis::find_command(args.front());
   const bool is_runnable = command != nullptr && handler_of(*command) != nullptr &&
-                           has_good_count(*command, args) && has_good_keys(*command, args);
+                           has_good_count(*command, args) &&
+                           refusal_of_keys(*command, args).empty();
   return is_runnable ? command : nullptr;
 }
 
-void StoreCommands::add_shards(std::span<const std::string_view> args, store::ShardSet& shards) {
+std::span<const std::string_view> StoreCommands::with_names(const redis::Command& command,
+                                                            std::span<const std::string_view> args,
+                                                            std::uint32_t database) {
+  if (names_.capacity() > kScratchBytesKept) {
+    std::string().swap(names_);
+    keys_ = std::vector<std::string_view>();
+    named_args_ = std::vector<std::string_view>();
+  }
+  keys_.clear();
+  all_keys(command, args, [this](std::string_view key) {
+    keys_.push_back(key);
+    return true;
+  });
+  base::name_keys(database, keys_, names_);
+  named_args_.assign(args.begin(), args.end());
+  auto at = static_cast<std::size_t>(command.first_key);
+  for (const std::string_view name : keys_) {
+    named_args_[at] = name;
+    at += static_cast<std::size_t>(command.key_step);
+  }
+  return named_args_;
+}
+
+void StoreCommands::add_shards(std::span<const std::string_view> args, std::uint32_t database,
+                               store::ShardSet& shards) {
   const redis::Command* const command = find_runnable(args);
   if (command == nullptr) {
     return;
@@ -161,7 +191,7 @@ void StoreCommands::add_shards(std::span<const std::string_view> args, store::Sh
   if (command->has(redis::Trait::AllKeys)) {
     shards.add_all();
   }
-  add_key_shards(*command, args, shards);
+  add_key_shards(*command, database == 0 ? args : with_names(*command, args, database), shards);
 }
 
 const redis::Command& StoreCommands::list_keys(std::span<const std::string_view> args,
@@ -178,7 +208,8 @@ const redis::Command& StoreCommands::list_keys(std::span<const std::string_view>
 }
 
 StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
-                                          std::int64_t now_ms, resp::ReplyWriter& reply) {
+                                          std::uint32_t database, std::int64_t now_ms,
+                                          resp::ReplyWriter& reply) {
   const redis::Command* const command = args.empty() ? nullptr : redis::find_command(args.front());
   if (command == nullptr) {
     return Outcome::Unknown;
@@ -198,13 +229,17 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
     reply.error(fmt::format("ERR wrong number of arguments for '{}' command", command->name));
     return Outcome::Answered;
   }
-  if (!has_good_keys(*command, args)) {
-    reply.error(fmt::format("ERR kvferry: a key has 1 to {} bytes", store::kKeyBytesMax));
+  if (const std::string_view refusal = refusal_of_keys(*command, args); !refusal.empty()) {
+    reply.error(refusal);
     return Outcome::Refused;
+  }
+  if (database != 0) {
+    args = with_names(*command, args, database);
   }
   const base::WallOffset offset = store_.wall_offset();
   Request request{.command = *command,
                   .args = args,
+                  .database = database,
                   .now_ms = now_ms + offset.ahead_ms,
                   .now = base::Instant::from_millis(now_ms),
                   .offset = offset,

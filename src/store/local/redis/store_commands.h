@@ -47,12 +47,13 @@ class StoreCommands {
     Script,    // The command is for script::Runner, and nothing was written.
   };
 
-  /// Runs the command that args[0] names, in any letter case, and writes its one reply. `now_ms` is
-  /// the time of the store's clock.
-  Outcome run(std::span<const std::string_view> args, std::int64_t now_ms,
+  /// Runs the command that args[0] names, in any letter case, and writes its one reply. `database`
+  /// is below base::kStoreDatabases, and `now_ms` is the time of the store's clock.
+  Outcome run(std::span<const std::string_view> args, std::uint32_t database, std::int64_t now_ms,
               resp::ReplyWriter& reply);
   /// Adds the shards of the items that run() would touch.
-  static void add_shards(std::span<const std::string_view> args, store::ShardSet& shards);
+  void add_shards(std::span<const std::string_view> args, std::uint32_t database,
+                  store::ShardSet& shards);
   /// Appends the keys that run() would touch, and returns the command. Returns
   /// redis::unknown_command() if run() would refuse the request for its name, arity or keys.
   static const redis::Command& list_keys(std::span<const std::string_view> args,
@@ -62,7 +63,8 @@ class StoreCommands {
   /// A request that is being run.
   struct Request {
     const redis::Command& command;
-    std::span<const std::string_view> args;
+    std::span<const std::string_view> args;  // The keys are replaced by their names.
+    std::uint32_t database;
     std::int64_t now_ms;  // By the wall clock.
     base::Instant now;    // By the store's clock.
     base::WallOffset offset;
@@ -74,6 +76,10 @@ class StoreCommands {
   static Handler handler_of(const redis::Command& command);
   /// Returns null if run() would refuse the request for its name, arity or keys.
   static const redis::Command* find_runnable(std::span<const std::string_view> args);
+  /// Returns `args` with names in place of the keys. It is valid until the next call.
+  std::span<const std::string_view> with_names(const redis::Command& command,
+                                               std::span<const std::string_view> args,
+                                               std::uint32_t database);
 
   // Values.
   void get(Request& request);
@@ -190,6 +196,9 @@ class StoreCommands {
   store::ItemCopy copy_;
   std::string value_;  // During an edit, the old value and then the new one.
   std::string old_value_;
+  std::vector<std::string_view> named_args_;
+  std::vector<std::string_view> keys_;
+  std::string names_;
   std::uint64_t random_state_ = 0x9e3779b97f4a7c15;
 };
 

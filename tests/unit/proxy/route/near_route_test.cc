@@ -109,7 +109,7 @@ TEST_F(NearCopiesTest, SpacesAndClientsDoNotMeet) {
 
 TEST_F(NearCopiesTest, KeepTheLongestKeysToo) {
   NearCopies copies = make(1);
-  const std::string longest(store::kKeyBytesMax, 'k');
+  const std::string longest(base::kShortKeyBytesMax, 'k');
   EXPECT_TRUE(NearCopies::can_keep(longest));
   EXPECT_FALSE(NearCopies::can_keep(longest + "k"));
   EXPECT_FALSE(NearCopies::can_keep(""));

@@ -42,7 +42,7 @@ TEST_P(Table, RejectsKeysAndValuesThatTheStoreCannotHold) {
   StoreRig node(GetParam());
   node.start();
   EXPECT_EQ(node.install(std::string(250, 'k'), string_item(version(1), "x")), kDone);
-  for (const std::string& key : {std::string(251, 'k'), std::string()}) {
+  for (const std::string& key : {std::string(4097, 'k'), base::key_name(16, "k")}) {
     EXPECT_EQ(node.install(key, string_item(version(1), "flush_all")), kRejected);
     EXPECT_EQ(node.overwrite({key}, version(1), node.set(key, "x")).outcome, kRejected);
     EXPECT_FALSE(node.state_of(key).is_present());

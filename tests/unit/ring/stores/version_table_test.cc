@@ -9,7 +9,7 @@ namespace kvferry::convergence::version_table_test {
 namespace {
 
 TEST(VersionTable, KeepsTheOtherEntriesOfASegmentWhenOneIsErased) {
-  std::vector<std::string> keys = {std::string(kTableKeyBytesMax, 'k')};
+  std::vector<std::string> keys = {std::string(5000, 'k'), ""};
   const std::uint32_t segment = segment_of(keys[0]);
   for (int i = 0; keys.size() < 4; ++i) {
     if (segment_of(std::to_string(i)) == segment) {

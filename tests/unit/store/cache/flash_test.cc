@@ -40,7 +40,7 @@ TEST_F(StoreOnFlash, ValuesOfEveryLayoutMoveAndReadBack) {
   const std::size_t largest = rig_.log->value_bytes_max();
   for (const std::size_t bytes :
        {std::size_t{512}, kInlineBytesMax, kInlineBytesMax + 1, 2 * kPieceBytes, largest}) {
-    const std::string key(kKeyBytesMax, 'k');
+    const std::string key(base::kShortKeyBytesMax, 'k');
     rig_.set_on_flash(key, patterned(bytes, bytes));
     EXPECT_TRUE(rig_.client.get(key) == patterned(bytes, bytes)) << bytes;
     EXPECT_LT(store_.snapshot().bytes, 300U);

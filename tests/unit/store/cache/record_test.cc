@@ -23,7 +23,9 @@ RecordShape shape_of(unsigned fields, std::size_t key_bytes, std::size_t value_b
 
 TEST(Record, HoldsWhatItIsGivenInEveryShape) {
   for (unsigned fields = 0; fields < 8; ++fields) {
-    for (const std::size_t key_bytes : {std::size_t{1}, std::size_t{7}, kKeyBytesMax}) {
+    for (const std::size_t key_bytes :
+         {std::size_t{0}, std::size_t{7}, std::size_t{250}, std::size_t{251}, std::size_t{255},
+          base::kStoreNameBytesMax}) {
       for (const std::size_t value_bytes :
            {std::size_t{0}, std::size_t{1}, kInlineBytesMax, kInlineBytesMax + 1}) {
         Room room;

@@ -188,7 +188,7 @@ TEST(Snapshot, BlocksCannotChangePlacesOrBeLeftOut) {
 
 TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
   std::string old = header();
-  put_number(old.data() + 8, std::uint32_t{4});
+  put_number(old.data() + 8, std::uint32_t{5});
   std::string long_header = header();
   put_number(long_header.data() + 12, std::uint32_t{41});
   std::string kind(block(SnapshotBlock::Items, 0, "x"));
@@ -205,7 +205,7 @@ TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
     std::string error;
   } cases[] = {
       {std::string(100, 'x'), 0, "not a kvferry snapshot: it does not begin with KVFSNAP"},
-      {old, 8, "the snapshot has version 4; this program reads versions 1 to 3"},
+      {old, 8, "the snapshot has version 5; this program reads versions 1 to 4"},
       {long_header, 12, "the header declares 41 bytes; expected 40"},
       {header() + kind, 40, "block 0 is of kind 3; expected 1 (items) or 2 (the end)"},
       {header() + huge, 44, "block 0 declares 262145 bytes; expected 1 to 262144"},

@@ -30,7 +30,7 @@ TEST(Store, ReturnsValuesOfEveryLengthAsTheyWere) {
 
 TEST(Store, PrefetchAcceptsAnyKeysAndIsNoAccess) {
   Store store(StoreConfig{});
-  const std::string too_long(kKeyBytesMax + 1, 'k');
+  const std::string too_long(base::kStoreNameBytesMax + 1, 'k');
   std::vector<std::string_view> keys{"", too_long, "absent"};
   keys.resize(2 * kPrefetchKeysMax, "k");
   store.prefetch(keys);

@@ -33,7 +33,7 @@ Pairs items_of(Transaction& transaction) {
   Pairs found;
   std::uint64_t cursor = 0;
   do {
-    cursor = transaction.scan_items(cursor, 7, [&](std::string_view key, const Item& item) {
+    cursor = transaction.scan_items(0, cursor, 7, [&](std::string_view key, const Item& item) {
       EXPECT_TRUE(found.emplace(key, item.value).second);
     });
   } while (cursor != 0);
@@ -109,7 +109,7 @@ struct Model {
       transaction.remove_record(key);
       records.erase(key);
     } else if (choice < 998) {
-      transaction.clear_items();
+      transaction.clear_items(0);
       items.clear();
     } else {
       transaction.clear_records();
@@ -118,7 +118,7 @@ struct Model {
   }
   void compare(Transaction& transaction) const {
     EXPECT_TRUE(items_of(transaction) == items);
-    EXPECT_EQ(transaction.item_count(), items.size());
+    EXPECT_EQ(transaction.item_count(0), items.size());
     EXPECT_TRUE(records_of(transaction, "", "") == records);
     EXPECT_TRUE(records_of(transaction, "1", "12") ==
                 Pairs(records.lower_bound("12"), records.lower_bound("2")));
@@ -158,8 +158,8 @@ TEST_F(DatabaseTest, CommandsAndRecordsShareAJob) {
   std::string reply;
   run([&](Transaction& transaction) {
     transaction.run_memcached("set k 3 0 1\r\n7\r\n", reply);
-    transaction.run_redis("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n", reply);
-    transaction.run_redis("*2\r\n$4\r\nINCR\r\n", reply);
+    transaction.run_redis("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n", 0, reply);
+    transaction.run_redis("*2\r\n$4\r\nINCR\r\n", 0, reply);
     transaction.put_record("k", "version");
   });
   EXPECT_EQ(reply, "STORED\r\n:8\r\n-ERR kvferry: the command is malformed\r\n");

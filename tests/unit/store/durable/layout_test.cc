@@ -1,6 +1,8 @@
 #include "store/durable/layout.h"
 
+#include <set>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -69,15 +71,37 @@ TEST(Layout, KeysSortByEpochAndThenByPosition) {
 TEST(Layout, AStateHasOneLength) {
   const State state{.commit_number = 1,
                     .last_cas = 2,
-                    .items = 3,
+                    .first = {.counts = {.items = 3}, .epoch = 6, .purged_epoch = 5},
                     .flush_at_ms = 4,
-                    .item_epoch = 6,
-                    .purged_item_epoch = 5,
                     .has_records = true};
   const std::string bytes = encode_state(state);
   EXPECT_EQ(parse_state(bytes), state);
   EXPECT_FALSE(parse_state(bytes + "x"));
   EXPECT_FALSE(parse_state(bytes.substr(1)));
+}
+
+TEST(Layout, AStateWithOtherDatabasesHasLayout4) {
+  State state{.others = std::vector<DatabaseState>(base::kStoreDatabases - 1)};
+  EXPECT_EQ(parse_state(encode_state(state)), state);
+  state.edit_database(15) = {.counts = {1, 2, 3}, .epoch = 5, .purged_epoch = 4};
+  const std::string bytes = encode_state(state);
+  EXPECT_EQ(parse_state(bytes), state);
+  EXPECT_EQ(state.layout(), 4U);
+  EXPECT_FALSE(parse_state(bytes + '\0'));
+  EXPECT_FALSE(parse_state(bytes.substr(0, bytes.size() - 1)));
+}
+
+TEST(Layout, EachDatabaseHasItsOwnRangeOfKeys) {
+  std::set<char> letters = {'r', 's', 't', 'u'};
+  std::string key;
+  for (std::uint32_t database = 0; database < base::kStoreDatabases; ++database) {
+    for (const Space space : {Space::Items, Space::Expiries}) {
+      const std::string name = base::key_name(database, "");
+      encode_key(space, 7, {.position = 9, .key = name}, key);
+      EXPECT_TRUE(letters.insert(key.front()).second);
+      EXPECT_EQ(parse_key(space, key).value_or(KeyParts{.key = "none"}).key, name);
+    }
+  }
 }
 
 TEST(Layout, TheMarkerOfALaterVersionMayHaveMoreLines) {

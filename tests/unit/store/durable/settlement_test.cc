@@ -166,13 +166,13 @@ void expect_data(Transaction& transaction, const Model& model) {
   transaction.scan_segments(0, kLastSegment / 2, expect_item);
   transaction.scan_segments((kLastSegment / 2) + 1, kLastSegment, expect_item);
   EXPECT_EQ(count, model.items.size());
-  EXPECT_EQ(transaction.item_count(), model.items.size());
+  EXPECT_EQ(transaction.item_count(0), model.items.size());
 }
 
 Pairs pairs_in(const Source& source, Space space, std::uint32_t epoch) {
   Pairs pairs;
   std::string prefix;
-  encode_space_prefix(space, epoch, prefix);
+  encode_space_prefix(space, 0, epoch, prefix);
   EXPECT_TRUE(source.scan({prefix, end_of_prefix(prefix)},
                           [&](auto key, auto value) { return pairs.emplace(key, value).second; }));
   return pairs;
@@ -187,18 +187,18 @@ void expect_complete_tables(const std::string& path, const Model& model) {
                           .value();
   const State state = state_in(*engine, Reach::Disk).value();
   EXPECT_TRUE(state.is_exact());
-  EXPECT_EQ((Counts{state.items, state.expiring_items, state.item_bytes}), model.counts());
+  EXPECT_EQ(state.first.counts, model.counts());
   Pairs expected;
   std::string encoded;
-  for (const auto& [key, value] : pairs_in(*engine, Space::Items, state.item_epoch)) {
+  for (const auto& [key, value] : pairs_in(*engine, Space::Items, state.first.epoch)) {
     KeyParts parts = parse_key(Space::Items, key).value_or(KeyParts{});
     parts.position = static_cast<std::uint64_t>(parse_item(value).value_or(StoredItem{}).due_ms);
     if (parts.position != 0) {
-      encode_key(Space::Expiries, state.item_epoch, parts, encoded);
+      encode_key(Space::Expiries, state.first.epoch, parts, encoded);
       expected[encoded] = "";
     }
   }
-  EXPECT_TRUE(pairs_in(*engine, Space::Expiries, state.item_epoch) == expected);
+  EXPECT_TRUE(pairs_in(*engine, Space::Expiries, state.first.epoch) == expected);
   expected.clear();
   for (const auto& [key, version] : model.versions) {
     encode_version_key(state.record_epoch, {cursor_of_key(key), key}, encoded);
@@ -271,12 +271,12 @@ struct SettlementTest : testing::TestWithParam<bool> {
       submit([this](Transaction& transaction) {
         if (changer.random() % 10 == 0) {
           changer.change_many(transaction, nullptr, 20);
-          transaction.item_count();
+          transaction.item_count(0);
           transaction.roll_back();
         }
         changer.change_many(transaction, &model, changer.random() % 30);
         if (changer.random() % 15 == 0) {
-          EXPECT_EQ(transaction.item_count(), model.items.size());
+          EXPECT_EQ(transaction.item_count(0), model.items.size());
         }
       });
       rig.loop->run_turn(false);
@@ -299,7 +299,7 @@ struct SettlementTest : testing::TestWithParam<bool> {
     submit([this, clears](Transaction& transaction) {
       changer.change_many(transaction, nullptr, 300);
       if (clears) {
-        transaction.clear_items();
+        transaction.clear_items(0);
         transaction.clear_records();
         changer.change_many(transaction, nullptr, 300);
       }
@@ -348,13 +348,13 @@ INSTANTIATE_TEST_SUITE_P(Versions, SettlementTest, testing::Bool());
 
 TEST_P(SettlementTest, CountsAndVersionsStayExactAcrossExpiryCrashesAndBackups) {
   SCOPED_TRACE("seed " + std::to_string(seed));
-  const std::uint32_t resting_layout = GetParam() ? kLayoutVersion : kLayoutWithoutJournal;
+  const std::uint32_t resting_layout = GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal;
   fill();
   expect_complete_after_a_stop(kLayoutWithoutJournal);
   EXPECT_EQ(layout_of(database->path()), kLayoutWithJournal);
   for (int round = 0; round < 3; ++round) {
     run_changes(150);
-    EXPECT_EQ(layout_of(database->path()), kLayoutVersion) << "no write was blind";
+    EXPECT_EQ(layout_of(database->path()), kLayoutWithVersions) << "no write was blind";
     let_items_expire();
     run_changes(20);
     crash();
@@ -377,7 +377,7 @@ TEST_P(SettlementTest, AFailedCommitLeavesNoTraceInCountsVersionsOrTheExpiryInde
     fail_a_commit(clears);
     run_changes(20);
     wait_for_exact_figures();
-    expect_complete_after_a_stop(GetParam() ? kLayoutVersion : kLayoutWithoutJournal);
+    expect_complete_after_a_stop(GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal);
   }
 }
 
@@ -414,7 +414,7 @@ TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
     run([&](Transaction& transaction) {
       changer.change_many(transaction, &model, 100);
       if (!keeps_items) {
-        transaction.clear_items();
+        transaction.clear_items(0);
         model.items.clear();
       }
       transaction.clear_records();
@@ -426,28 +426,29 @@ TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
     wait_for_exact_figures();
   }
   crash();
-  expect_complete_after_a_stop(GetParam() ? kLayoutVersion : kLayoutWithoutJournal);
+  expect_complete_after_a_stop(GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal);
 }
 
 TEST(CountBoard, ShowsOnlyCountsThatWereTrueAtSomeCommit) {
   const auto state = [](std::uint64_t commit, std::uint64_t items, std::uint64_t since) {
-    return State{.commit_number = commit, .items = items, .provisional_since = since};
+    return State{
+        .commit_number = commit, .first = {.counts = {.items = items}}, .provisional_since = since};
   };
   CountBoard board;
   board.on_commit(state(1, 10, 0), false);
   board.on_commit(state(2, 15, 2), true);
   board.on_commit(state(3, 20, 2), true);
-  EXPECT_EQ(board.counts().items, 10U);
+  EXPECT_EQ(board.counts()[0].items, 10U);
   board.on_settled(state(2, 15, 2), {.items = 4});
-  EXPECT_TRUE(board.lags() && board.counts().items == 11);
+  EXPECT_TRUE(board.lags() && board.counts()[0].items == 11);
   board.on_commit(state(4, 19, 2), false);
   board.on_settled(state(3, 20, 2), {.items = 7});
-  EXPECT_TRUE(!board.lags() && board.counts().items == 12);
+  EXPECT_TRUE(!board.lags() && board.counts()[0].items == 12);
   board.on_commit(state(5, 20, 2), false);
-  EXPECT_EQ(board.counts().items, 13U);
+  EXPECT_EQ(board.counts()[0].items, 13U);
   board.on_commit(state(6, 1, 0), true);
   board.on_settled(state(5, 20, 2), {.items = 7});
-  EXPECT_TRUE(!board.lags() && board.counts().items == 1);
+  EXPECT_TRUE(!board.lags() && board.counts()[0].items == 1);
 }
 
 }  // namespace

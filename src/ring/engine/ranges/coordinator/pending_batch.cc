@@ -287,13 +287,14 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void submit(std::vector<Record> needs) {
-    log::Submission submission{.is_read = batch_.is_read(),
-                               .is_bulk = !is_dc_one(),
-                               .home = range_->range->owners.front().id,
-                               .needs = std::move(needs),
-                               .requests = std::move(batch_.requests),
-                               .is_compound = batch_.is_compound,
-                               .is_flush = batch_.is_flush};
+    log::Submission submission{
+        .is_read = batch_.is_read(),
+        .is_bulk = !is_dc_one(),
+        .home = range_->range->owners.front().id,
+        .needs = std::move(needs),
+        .requests = batch_.is_flush ? batch_.flush_condition : std::move(batch_.requests),
+        .is_compound = batch_.is_compound,
+        .is_flush = batch_.is_flush};
     submission.has_watched_keys =
         batch_.is_compound &&
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
@@ -333,7 +334,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void finish(log::Outcome outcome) override {
-    batch_.requests = std::move(outcome.requests);
+    batch_.requests = batch_.is_flush ? std::string() : std::move(outcome.requests);
     if (!outcome.store_error.empty()) {
       store_error_ = std::move(outcome.store_error);
     }

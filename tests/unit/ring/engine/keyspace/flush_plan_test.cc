@@ -14,6 +14,9 @@ TEST(FlushPlan, OnlyCachesEnterAnEpochThatNoLogHasDecided) {
 
 TEST(FlushPlan, NoEpochErasesAnotherDatabase) {
   EXPECT_EQ(choose_flush_way({.spares_databases = true}), FlushWay::Walk);
+  EXPECT_EQ(choose_flush_way({.spares_empty_databases = true}), FlushWay::Log);
+  EXPECT_EQ(choose_flush_way({.spares_empty_databases = true, .has_one_datacenter = false}),
+            FlushWay::Walk);
   EXPECT_EQ(choose_flush_way({.spares_databases = true, .has_range_of_caches = true}),
             FlushWay::Walk);
 }

@@ -279,7 +279,7 @@ TEST(DurableStore, ARefusedMsetChangesNoKey) {
   EXPECT_EQ(node.overwrite({"a", "b"}, version(3), command).outcome, StoreOutcome::Rejected);
   EXPECT_EQ(node.load("a").item.value.bytes, "x");
   EXPECT_EQ(node.state_of("a").version, version(1));
-  for (const std::string& key : {std::string(251, 'k'), std::string()}) {
+  for (const std::string& key : {std::string(4097, 'k'), base::key_name(16, "k")}) {
     EXPECT_EQ(node.install(key, string_item(version(1), "x")), StoreOutcome::Rejected);
     EXPECT_EQ(node.overwrite({key}, version(1), node.set(key, "x")).outcome,
               StoreOutcome::Rejected);

@@ -40,7 +40,7 @@ class StoreCommandsTest : public testing::Test {
     const std::vector<std::string_view> args(words.begin(), words.end());
     std::string text;
     resp::ReplyWriter reply(version_, text);
-    EXPECT_NE(commands_.run(args, now_ms_, reply), StoreCommands::Outcome::Unknown)
+    EXPECT_NE(commands_.run(args, 0, now_ms_, reply), StoreCommands::Outcome::Unknown)
         << words.front();
     // One reply, and nothing else.
     resp::ReplyScanner scanner;
@@ -106,11 +106,11 @@ TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
   const auto run = [this](const std::vector<std::string_view>& args) {
     std::string text;
     resp::ReplyWriter reply(Version::Two, text);
-    return commands_.run(args, kNow, reply);
+    return commands_.run(args, 0, kNow, reply);
   };
   EXPECT_EQ(run({"get", "k"}), StoreCommands::Outcome::Answered);
   EXPECT_EQ(run({"get"}), StoreCommands::Outcome::Answered);
-  EXPECT_EQ(run({"get", ""}), StoreCommands::Outcome::Refused);
+  EXPECT_EQ(run({"get", std::string(5000, 'k')}), StoreCommands::Outcome::Refused);
   const std::string huge(std::size_t{64} << 20, 'x');
   EXPECT_EQ(run({"setnx", "k", huge}), StoreCommands::Outcome::Refused);
 }
@@ -131,21 +131,21 @@ TEST_F(StoreCommandsTest, KnowsItsCommandsOnly) {
   resp::ReplyWriter reply(Version::Two, text);
   for (const std::string_view name : {"ge", "getx", "", "a-name-that-is-longer-than-any"}) {
     const std::vector<std::string_view> args = {name, "k"};
-    EXPECT_EQ(commands_.run(args, kNow, reply), StoreCommands::Outcome::Unknown) << name;
+    EXPECT_EQ(commands_.run(args, 0, kNow, reply), StoreCommands::Outcome::Unknown) << name;
   }
-  EXPECT_EQ(commands_.run({}, kNow, reply), StoreCommands::Outcome::Unknown);
+  EXPECT_EQ(commands_.run({}, 0, kNow, reply), StoreCommands::Outcome::Unknown);
   EXPECT_EQ(text, "");
 }
 
 TEST_F(StoreCommandsTest, RefusesKeysThatTheStoreCannotHave) {
-  const std::string too_long(store::kKeyBytesMax + 1, 'k');
-  const std::string error = "-ERR kvferry: a key has 1 to 250 bytes\r\n";
+  const std::string too_long(base::kStoreKeyBytesMax + 1, 'k');
+  const std::string error = "-ERR kvferry: a key has at most 4096 bytes\r\n";
   EXPECT_EQ(ask_words({"get", too_long}), error);
-  EXPECT_EQ(ask_words({"get", ""}), error);
+  EXPECT_EQ(ask_words({"get", ""}), "$-1\r\n");
   EXPECT_EQ(ask_words({"mset", "a", "1", too_long, "2"}), error);
   EXPECT_EQ(ask("get a"), "$-1\r\n") << "nothing was done";
   EXPECT_EQ(ask_words({"mset", "a", too_long}), "+OK\r\n") << "values have another limit";
-  EXPECT_EQ(ask_words({"del", "a", ""}), error);
+  EXPECT_EQ(ask_words({"del", "a", too_long}), error);
 }
 
 TEST_F(StoreCommandsTest, WorksOnValuesInPieces) {
@@ -365,7 +365,7 @@ TEST_F(StoreCommandsTest, ARenameThatFindsNoMemoryKeepsBothKeys) {
   const auto run = [&commands](const std::vector<std::string_view>& args) {
     std::string text;
     resp::ReplyWriter reply(Version::Two, text);
-    commands.run(args, kNow, reply);
+    commands.run(args, 0, kNow, reply);
     return text;
   };
   ASSERT_EQ(run({"set", "to", "old"}), "+OK\r\n");
@@ -388,7 +388,7 @@ TEST_F(StoreCommandsTest, ConcurrentRenamesMoveAnItemOnce) {
     const auto rename = [&commands](std::string_view from, std::string_view to) {
       std::string text;
       resp::ReplyWriter reply(Version::Two, text);
-      commands.run(std::vector<std::string_view>{"rename", from, to}, kNow, reply);
+      commands.run(std::vector<std::string_view>{"rename", from, to}, 0, kNow, reply);
       return text == "+OK\r\n";
     };
     for (int i = 0; i < kRounds; ++i) {
@@ -417,9 +417,9 @@ TEST_F(StoreCommandsTest, CountsExactlyForManyClients) {
       const std::vector<std::string_view> incr = {"incr", "counter"};
       const std::vector<std::string_view> append = {"append", "text", "x"};
       for (int k = 0; k < kTimes; ++k) {
-        commands.run(incr, kNow, reply);
+        commands.run(incr, 0, kNow, reply);
         if (k % 10 == 0) {
-          commands.run(append, kNow, reply);
+          commands.run(append, 0, kNow, reply);
         }
       }
       EXPECT_EQ(text.find('-'), std::string::npos);
@@ -442,7 +442,7 @@ TEST_F(StoreCommandsTest, SaysWhenThereIsNoMemory) {
     const std::string key = "k" + std::to_string(i);
     const std::vector<std::string_view> args = {"append", key, value};
     resp::ReplyWriter reply(Version::Two, text);
-    commands.run(args, kNow, reply);
+    commands.run(args, 0, kNow, reply);
     text.erase(0, text == ":8000\r\n" ? text.size() : 0);
   }
   EXPECT_EQ(text, "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
@@ -456,7 +456,7 @@ TEST_F(StoreCommandsTest, KnowsWhatTransactionsMayHaveBeside) {
   now_ms_ = 1'800'000'000'042;
   EXPECT_EQ(ask("time"), "*2\r\n$10\r\n1800000000\r\n$5\r\n42000\r\n");
   EXPECT_EQ(ask("select 0"), "+OK\r\n");
-  EXPECT_EQ(ask("select 1"), "-ERR DB index is out of range\r\n");
+  EXPECT_EQ(ask("select 16"), "-ERR DB index is out of range\r\n");
   EXPECT_EQ(ask("unwatch"), "+OK\r\n");
   EXPECT_TRUE(ask("lolwut version 5").starts_with("$"));
 }
