@@ -28,7 +28,7 @@ test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
   python3-celery python3-rq python3-django-redis ruby-sidekiq haproxy prometheus-redis-exporter curl
-  python3-flask-limiter php-illuminate-cache php-illuminate-redis
+  python3-flask-limiter php-illuminate-cache php-illuminate-redis ruby-actioncable
   chromium chromium-driver python3-selenium
   $packaging skopeo umoci lintian systemd logrotate man-db zsh python3-yaml"
 # What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
