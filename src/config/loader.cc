@@ -14,6 +14,7 @@
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/routes/lua_reader.h"
+#include "config/routes/move_rules.h"
 #include "config/routes/route_reader.h"
 #include "config/rules.h"
 #include "config/syntax/secret.h"
@@ -282,33 +283,8 @@ class Loading {
     return is_below;
   }
 
-  /// Returns why `pool` does not suit a warm-up with `move: true` that names it, or an empty text.
-  std::string_view move_obstacle(const PoolConfig& pool) const {
-    bool is_cold = false;
-    bool is_warm = false;
-    for (const RouteConfig& entry : model_.process.routes) {
-      route::for_each_route(entry.spec, [&](const route::RouteSpec& spec) {
-        if (spec.fill.moves && spec.children.size() == 2) {
-          is_cold = is_cold || spec.children[0].pool_name == pool.name;
-          is_warm = is_warm || spec.children[1].pool_name == pool.name;
-        }
-      });
-    }
-    if (!is_cold && !is_warm) {
-      return {};
-    }
-    if (!pool.has_servers() || pool.is_ring()) {
-      return "it is not a pool of servers";
-    }
-    if (pool.options.placement.distribution == placement::DistributionKind::Random) {
-      return "'distribution: random' gives a key no fixed server";
-    }
-    const bool has_other_use =
-        !pool.listeners.empty() ||
-        std::ranges::count(state_.pool_references, pool.name, &LoadState::PoolReference::name) > 1;
-    return is_warm && has_other_use
-               ? "its own listener, or another route or pool that names it, would lose its keys"
-               : "";
+  std::ptrdiff_t count_references(const PoolConfig& pool) const {
+    return std::ranges::count(state_.pool_references, pool.name, &LoadState::PoolReference::name);
   }
 
   /// Reports an error if `pool` does not suit the use that `reference` makes of it.
@@ -347,10 +323,10 @@ class Loading {
           "'{}' does not report changed keys, which a near cache with 'mode: tracked' needs",
           pool.name);
       problem.hint = "name a pool of Redis servers, or write mode: ttl";
-    } else if (const std::string_view obstacle = move_obstacle(pool); !obstacle.empty()) {
-      problem.message =
-          fmt::format("'{}' cannot be part of a warmup with 'move: true': {}", pool.name, obstacle);
-      problem.hint = "name pools of servers with a hash, and use the warm one nowhere else";
+    } else if (const auto obstacle = find_move_obstacle(model_, pool, count_references(pool))) {
+      problem.message = fmt::format("'{}' cannot be part of a warmup with 'move: true': {}",
+                                    pool.name, obstacle->reason);
+      problem.hint = obstacle->hint;
     } else if (is_store && is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, but this ring speaks {}", pool.name, spoken, wanted);

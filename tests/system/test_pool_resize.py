@@ -13,8 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from support import redis_programs
 from support.admin_port import AdminPort
-from support.kvferry import run
+from support.kvferry import program, run
 from support.ports import free_port
 from support.process import wait_for
 from support.redis import RedisWire, request, value_of
@@ -246,6 +247,84 @@ def test_a_pool_grows_and_shrinks_under_writes(kvferry, protocol, start_server, 
         assert_each_key_is_on_one_server(protocol, servers[:2] if shrinks else servers)
     assert not protocol.stored(servers[2])
     assert "the move has stopped" not in proxy.log()
+
+
+def with_leftovers(kvferry, protocol, servers, manual) -> tuple:
+    """Returns a proxy whose keys are all "1", while each server has a "2" for each key that it does not own."""
+    keys = ["key:%d" % number for number in range(60)]
+    for server in servers[:2]:
+        with protocol.connect(server.port) as direct:
+            protocol.exchange(direct, [("set", key, 2) for key in keys])
+    proxy = kvferry(manual.adapt(document_block(MANUAL, "resize-before")), ports=[manual.port])
+    with protocol.connect(manual.port) as client:
+        protocol.exchange(client, [("set", key, 1) for key in keys])
+    return proxy, keys
+
+
+def test_a_move_keeps_both_of_two_different_values_and_names_the_key(kvferry, protocol, start_server):
+    servers = [start_server() for _ in range(3)]
+    manual = Manual(protocol, servers)
+    proxy, keys = with_leftovers(kvferry, protocol, servers, manual)
+    proxy.reload(manual.adapt(document_block(MANUAL, "resize-during")).replace("hash: xxh3", "hash: murmur").replace("murmur", "xxh3", 1))
+    proxy.wait_log("cannot move all keys.*different values", PATIENCE_SECONDS)
+    named = set(re.findall(r"a key has two values key=(\S+)", proxy.log()))
+    values = []
+    for server in servers:
+        with protocol.connect(server.port) as direct:
+            values.append(protocol.exchange(direct, [("get", key, None) for key in keys]))
+    assert all(1 in copies for copies in zip(*values)) and manual.counter("move_done") == 0
+    assert named and all({1, 2} <= set(copies) for key, copies in zip(keys, zip(*values)) if key in named)
+    for server, own in zip(servers, values):
+        with protocol.connect(server.port) as direct:
+            protocol.exchange(direct, [("delete", key, None) for key, value in zip(keys, own) if value == 2])
+    proxy.wait_log("all keys are moved", PATIENCE_SECONDS)
+    with protocol.connect(manual.port) as client:
+        assert protocol.exchange(client, [("get", key, None) for key in keys]) == [1] * len(keys)
+
+
+def test_the_manuals_first_step_removes_leftovers(kvferry, redis_server, tmp_path):
+    servers = [redis_server() for _ in range(3)]
+    manual = Manual(Redis, servers)
+    _, keys = with_leftovers(kvferry, Redis, servers, manual)
+    (tmp_path / "kvferry.yml").write_text(manual.adapt(document_block(MANUAL, "resize-before")))
+    commands = "cd %s\n%s" % (tmp_path, document_block(MANUAL, "resize-leftovers").replace("kvferry ", "%s " % program()))
+    manual.run(commands.replace("127.0.0.1:6379 127.0.0.1:6380", "localhost:%d" % servers[0].port))
+    assert len(Redis.stored(servers[0])) == len(keys), "a server that the file names otherwise keeps all keys"
+    manual.run(commands)
+    assert_each_key_is_on_one_server(Redis, servers[:2])
+    with RedisWire(manual.port) as client:
+        assert Redis.exchange(client, [("get", key, None) for key in keys]) == [1] * len(keys)
+
+
+def test_a_move_takes_keys_that_reads_have_copied_to_a_server_of_another_version(kvferry, redis_server):
+    servers = [redis_server(), redis_server(), redis_server(kind="redis8" if redis_programs.program("redis8") else "")]
+    manual, members = Manual(Redis, servers), ["member:%d" % number for number in range(600)]
+    proxy = kvferry(manual.adapt(document_block(MANUAL, "resize-before")), ports=[manual.port])
+    pairs = [word for number, member in enumerate(members) for word in (number / 10, member)]
+    writes = [("SADD", "set", *members), ("HSET", "hash", *pairs), ("ZADD", "zset", *pairs), ("PFADD", "hll", *members)]
+    reads = [("SCARD", "set"), ("HLEN", "hash"), ("ZCARD", "zset"), ("PFCOUNT", "hll")]
+    during = manual.adapt(document_block(MANUAL, "resize-during"))
+    with RedisWire(manual.port) as client:
+        pipeline(client, [(name, "%s%d" % (key, number), *rest) for number in range(12) for name, key, *rest in writes])
+    proxy.reload(during.replace("move: true, ", ""))
+    proxy.wait_log("configuration applied version=2", PATIENCE_SECONDS)
+    with RedisWire(manual.port) as client:
+        pipeline(client, [(name, "%s%d" % (key, number)) for number in range(12) for name, key in reads])
+    assert Redis.stored(servers[2]) & Redis.stored(servers[0])
+    proxy.reload(during)
+    proxy.wait_log("all keys are moved", PATIENCE_SECONDS)
+    assert "two values" not in proxy.log()
+    assert_each_key_is_on_one_server(Redis, servers)
+
+
+@pytest.mark.parametrize("own, other, is_refused", [
+    ("", "redis_db: 1", True), ("databases: 1", "redis_db: 1", False), ("databases: 1", "databases: 1", True)])
+def test_a_move_is_refused_if_another_pool_shares_a_server_and_a_database(tmp_path, own, other, is_refused):
+    text = document_block(MANUAL, "resize-during").replace("  hash: xxh3\n", "  hash: xxh3\n  %s\n" % own)
+    (tmp_path / "file.yml").write_text(
+        text + "sessions: {protocol: redis, listen: '127.0.0.1:22122', %s, servers: ['127.0.0.1:6380']}\n" % other)
+    done = run("check", tmp_path / "file.yml")
+    assert (done.returncode != 0) == is_refused == ("with pool 'sessions', whose keys the move would take" in done.stderr), done.stderr
 
 
 def test_the_file_of_the_manual_continues_a_proxy_without_a_file(protocol, start_server, tmp_path):

@@ -11,6 +11,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/request/key_effect.h"
 #include "proxy/pool/memcache/pool.h"
+#include "proxy/route/tiers/tier_run.h"
 
 namespace kvferry::route {
 
@@ -169,6 +170,18 @@ void KeyMover::fail(std::string_view reason) {
   }
 }
 
+void KeyMover::fail_key(std::string_view key, std::string_view error) {
+  fail(fmt::format("cannot move a key: {}", error));
+  if (error.ends_with(kTwoValuesError)) {
+    const KeyBatch& batch = lister_.batch();
+    setup_.log.write(
+        base::LogLevel::Warning, "route", "a key has two values",
+        {{"key", key},
+         {"database", std::to_string(batch.database)},
+         {"old_server", snapshot_of(setup_.warm)->options.servers[batch.server].label}});
+  }
+}
+
 bool KeyMover::may_have_to_move(std::string_view key) {
   if (state_ != State::Moving || key.starts_with(kAliasMarkerPrefix)) {
     return false;
@@ -202,7 +215,7 @@ void KeyMover::examine(const std::string& key) {
 
 /// memcached returns the key of an item in base64 only if it was stored that way.
 void KeyMover::ask_for_spelling(const std::string& key) {
-  call::Call& call = make_call([this, key](const call::WholeReply& reply) {
+  call::Call& call = make_call(key, [this, key](const call::WholeReply& reply) {
     const bool is_base64 = reply.bytes.ends_with(" b\r\n");
     const std::string name = is_base64 ? key_in_base64(key) : key;
     if (reply.code == memcache::ReplyCode::MetaHd && has_to_move(name, is_base64)) {
@@ -228,7 +241,7 @@ void KeyMover::move(std::string_view name, bool is_base64) {
     fail("a key is not valid in memcached's text protocol");
     return;
   }
-  call::Call& call = make_call([this](const call::WholeReply& reply) {
+  call::Call& call = make_call(name, [this](const call::WholeReply& reply) {
     if (reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n") {
       ++moved_;
       if (setup_.moved != nullptr) {
@@ -248,20 +261,21 @@ void KeyMover::move(std::string_view name, bool is_base64) {
 
 /// `on_reply` receives only replies that are no errors, and none after stop().
 template <typename OnReply>
-call::Call& KeyMover::make_call(OnReply on_reply) {
+call::Call& KeyMover::make_call(std::string_view key, OnReply on_reply) {
   ++in_flight_;
-  return call::collect_reply(
-      setup_.calls, {.started = setup_.loop.now(), .client = setup_.route.mover_client()},
-      [this, on_reply = std::move(on_reply)](const call::WholeReply& reply) {
-        if (reply.failure || memcache::is_error(reply.code)) {
-          fail(fmt::format("cannot move a key: {}", base::trim(reply.bytes, "-\r\n")));
-        } else if (state_ == State::Moving) {
-          on_reply(reply);
-        }
-        KVF_CHECK(in_flight_ != 0);
-        --in_flight_;
-        setup_.loop.defer(step_task_);
-      });
+  return call::collect_reply(setup_.calls,
+                             {.started = setup_.loop.now(), .client = setup_.route.mover_client()},
+                             [this, key = std::string(key),
+                              on_reply = std::move(on_reply)](const call::WholeReply& reply) {
+                               if (reply.failure || memcache::is_error(reply.code)) {
+                                 fail_key(key, base::trim(reply.bytes, "-\r\n"));
+                               } else if (state_ == State::Moving) {
+                                 on_reply(reply);
+                               }
+                               KVF_CHECK(in_flight_ != 0);
+                               --in_flight_;
+                               setup_.loop.defer(step_task_);
+                             });
 }
 
 }  // namespace kvferry::route

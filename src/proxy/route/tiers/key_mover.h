@@ -66,6 +66,7 @@ class KeyMover {
   /// Returns why keys cannot be moved now, or an empty text.
   std::string_view obstacle() const;
   void fail(std::string_view reason);
+  void fail_key(std::string_view key, std::string_view error);
   void set_state(State state);
 
   bool may_have_to_move(std::string_view key);
@@ -74,7 +75,7 @@ class KeyMover {
   void ask_for_spelling(const std::string& key);
   void move(std::string_view name, bool is_base64);
   template <typename OnReply>
-  call::Call& make_call(OnReply on_reply);
+  call::Call& make_call(std::string_view key, OnReply on_reply);
 
   Setup setup_;
   bool is_redis_;

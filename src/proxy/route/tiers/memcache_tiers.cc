@@ -132,6 +132,13 @@ class MemcacheTierRun final : public TierRun {
         is_base64() ? line("md {} b\r\n", asked().key()) : line("delete {}\r\n", asked().key()));
   }
 
+  void read_value(std::size_t child, std::size_t slot) override { send_fetch(child, slot); }
+
+  bool has_same_value(const request::RouteReply& front, const request::RouteReply& back) override {
+    return !back.has_value() || (front.has_value() && front.value() == back.value() &&
+                                 client_flags_in(front) == client_flags_in(back));
+  }
+
   void answer_from(std::size_t slot) override {
     const request::RouteReply& item = reply(slot);
     const bool is_fetched = slot != kMainSlot || fetches_front();

@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "proxy/route/tiers/same_value.h"
 #include "proxy/route/tiers/tier_run.h"
 
 namespace kvferry::route {
@@ -135,6 +136,18 @@ class RedisTierRun final : public TierRun {
   void erase(std::size_t child, std::size_t key) override {
     send_words(child, status_slot(key), {"DEL", keys().name(key)});
   }
+
+  void ask_type() override { send_words(kBack, status_slot(0), {"TYPE", keys().name(0)}); }
+
+  void read_value(std::size_t child, std::size_t slot) override {
+    send_words(child, slot, value_read(type(), keys().name(0)));
+  }
+
+  bool has_same_value(const request::RouteReply& front, const request::RouteReply& back) override {
+    return is_same_redis_value(type(), front.bytes(), back.bytes());
+  }
+
+  std::string_view type() { return base::trim(reply(status_slot(0)).bytes(), "+\r\n"); }
 
   bool is_string(std::size_t key) {
     return !reply(value_slot(key)).bytes().starts_with("-WRONGTYPE");

@@ -1,6 +1,7 @@
 #include "proxy/route/tiers/tier_run.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "proxy/route/final_error.h"
@@ -11,6 +12,14 @@ namespace {
 
 /// The fill that a write waits for may belong to another worker, so the write polls.
 constexpr base::Millis kFillPollInterval{1};
+
+/// Recognizes the replies of RESTORE, SET NX, add and ms to a key that exists.
+bool is_refused_as_present(std::string_view reply) {
+  constexpr auto kRefusals =
+      std::to_array<std::string_view>({"-BUSYKEY", "$-1", "_\r\n", "NOT_STORED", "NS"});
+  return std::ranges::any_of(kRefusals,
+                             [&](std::string_view start) { return reply.starts_with(start); });
+}
 
 }  // namespace
 
@@ -176,17 +185,23 @@ void TierRun::fill_if_allowed(std::size_t key) {
 }
 
 void TierRun::on_filled() {
+  bool is_in_both = false;
   for (std::size_t key = 0; key < states_.size(); ++key) {
     const request::RouteReply& status = reply(status_slot(key));
-    if (states_[key].gate.end_fill() && !status.is_ok() &&
-        !status.bytes().starts_with("-BUSYKEY")) {
+    const bool has_filled = states_[key].gate.end_fill();
+    const bool was_there = is_refused_as_present(status.bytes());
+    if (has_filled && !status.is_ok() && !was_there) {
       failed_key_ = key;
     }
+    is_in_both = has_filled ? was_there : !states_[key].is_fetched && !is_shared(key);
   }
   if (is_answered()) {
     return;
   }
-  if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {
+  if (is_move() && is_in_both) {
+    ask_type();
+    next_ = &TierRun::read_both_values;
+  } else if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {
     next_ = &TierRun::begin_writes;
   } else if (failed_key_ && plan_.reads_front && (asked().is_redis() || plan_.falls_back) &&
              states_.size() == 1) {
@@ -195,12 +210,40 @@ void TierRun::on_filled() {
   } else if (failed_key_) {
     answer_error("cannot copy the key from the route's second cache",
                  &reply(status_slot(*failed_key_)), call::not_sent(call::FailureKind::Rejected));
-  } else if (++tries_ == kCopyTriesMax) {
+  } else {
+    try_again();
+  }
+}
+
+void TierRun::try_again() {
+  if (++tries_ == kCopyTriesMax) {
     answer_error("concurrent writes keep the key from being copied; try again", nullptr,
                  call::not_sent(call::FailureKind::Overload));
   } else {
     sleep(tries_ * kFillPollInterval);
     next_ = &TierRun::attempt;
+  }
+}
+
+void TierRun::read_both_values() {
+  read_value(kFront, dump_slot(0));
+  read_value(kBack, value_slot(0));
+  next_ = &TierRun::compare_values;
+}
+
+void TierRun::compare_values() {
+  const request::RouteReply& front = reply(dump_slot(0));
+  const request::RouteReply& back = reply(value_slot(0));
+  const bool is_read = back.is_ok() && (front.is_ok() || front.bytes().starts_with("-WRONGTYPE"));
+  if (is_read && has_same_value(front, back)) {
+    next_ = &TierRun::begin_writes;
+  } else if (!states_[0].gate.is_undisturbed()) {
+    try_again();  // A client's write has reached one child, and is on its way to the other.
+  } else if (is_read) {
+    answer_error(kTwoValuesError, nullptr, call::not_sent(call::FailureKind::Rejected));
+  } else {
+    answer_error("cannot compare the key's values on its old and its new server",
+                 back.is_ok() ? &front : &back, call::not_sent(call::FailureKind::Rejected));
   }
 }
 

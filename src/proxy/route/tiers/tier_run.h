@@ -3,7 +3,8 @@
 //
 //   read the front --miss--> probe, fetch and fill --> forward to the owner --> invalidate
 //
-// A key that both children keep on one server is neither copied nor invalidated.
+// A key that both children keep on one server is neither copied nor invalidated. If a KeyMover
+// finds a key in both children, it compares them before it invalidates: either may be the live one.
 //
 // Threads: It is used on one worker.
 #pragma once
@@ -23,6 +24,11 @@ namespace kvferry::route {
 /// A request fails if concurrent writes have prevented this many attempts to copy its key. The
 /// pause before an attempt grows by a millisecond each time.
 inline constexpr std::uint32_t kCopyTriesMax = 100;
+
+/// The error of a KeyMover's request for a key that has another value in each child.
+inline constexpr std::string_view kTwoValuesError =
+    "the key has different values on its old and its new server, so both are kept; delete the "
+    "wrong one on its server";
 
 class TierRun : public StepRun {
  public:
@@ -70,6 +76,13 @@ class TierRun : public StepRun {
   virtual void fill(std::size_t key, bool replaces) = 0;
   /// Deletes `key`. The reply goes to the status slot.
   virtual void erase(std::size_t child, std::size_t key) = 0;
+  /// May ask the back for the type of the only key. The reply goes to the status slot.
+  virtual void ask_type() {}
+  /// Reads the only key in a form that has_same_value() can compare.
+  virtual void read_value(std::size_t child, std::size_t slot) = 0;
+  /// Also returns true if `back` has no value.
+  virtual bool has_same_value(const request::RouteReply& front,
+                              const request::RouteReply& back) = 0;
   /// Answers from the reply to ask_front(), fetch() or the client's request.
   virtual void answer_from(std::size_t slot) { answer_like(reply(slot)); }
 
@@ -98,6 +111,9 @@ class TierRun : public StepRun {
   void on_fetched();
   void send_fills();
   void on_filled();
+  void try_again();
+  void read_both_values();
+  void compare_values();
   void begin_writes();
   void send_to_owner();
   void invalidate();
