@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs Redis 8.8 and Valkey 9.1 from conda-forge into build/servers, where ./test finds them. Debian has only Redis 7.0.
+# Installs Redis 6.2 and 8.8 and Valkey 9.1 from conda-forge into build/servers, where ./test finds them. Debian has only Redis 7.0.
 #
 # A server that is already there or on the PATH is left alone. If one cannot be installed, this prints the reason and still
 # succeeds, because the tests then only leave out that server.
@@ -20,5 +20,6 @@ install() {
   fi
 }
 
+install redis6 redis-server 6.2
 install redis8 redis-server 8.8
 install valkey9 valkey-server 9.1

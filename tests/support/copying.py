@@ -4,14 +4,17 @@ import itertools
 import os
 import random
 import signal
+import subprocess
 import threading
 
-from support.kvferry import program, run
+from support.kvferry import program
 from support.process import Process, wait_for
 from support.redis import RedisWire, ReplyError, request, value_of
 
 PATIENCE_SECONDS = 120
 FAR = 4_000_000_000_000  # An expiry time in the year 2096.
+# With test hooks, the command waits for a quarter of a second instead of its quiet seconds.
+HURRIED = ["env", "KVFERRY_TEST_HOOKS=1"]
 FOLLOWS = "follows the source"
 LIBRARY = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)"
 READS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), b"hash": ("HGETALL",),
@@ -48,7 +51,8 @@ def send(side, *commands) -> list:
 
 def copy(source, target, *flags, status: int = 0) -> str:
     """Returns all that the command has printed."""
-    done = run("copy", *flags, url(source), url(target), seconds=PATIENCE_SECONDS)
+    done = subprocess.run([*HURRIED, program(), "copy", *flags, url(source), url(target)], capture_output=True, text=True,
+                          errors="replace", timeout=PATIENCE_SECONDS, check=False)
     assert done.returncode == status and (status != 0) == (done.stderr != ""), done.stdout + done.stderr
     return done.stdout + done.stderr
 
@@ -58,9 +62,10 @@ class Copying(Process):
 
     _numbers = itertools.count()
 
-    def __init__(self, folder, source, target, *flags, seconds: float = PATIENCE_SECONDS):
+    def __init__(self, folder, source, target, *flags, seconds: float = PATIENCE_SECONDS, is_hurried: bool = True):
         self._seconds = seconds
-        super().__init__([program(), "copy", *flags, url(source), url(target)], folder / ("copy%d.log" % next(self._numbers)))
+        super().__init__([*HURRIED * is_hurried, program(), "copy", *flags, url(source), url(target)],
+                         folder / ("copy%d.log" % next(self._numbers)))
 
     def wait(self, condition, what: str):
         def holds():
@@ -139,7 +144,8 @@ def contents(*sides, databases=(0,)) -> dict:
 def assert_same(expected: dict, actual: dict):
     """Names the keys that differ, because pytest would take minutes to describe the values."""
     assert expected, "there is nothing to compare"
-    assert [key for key in expected.keys() | actual.keys() if expected.get(key) != actual.get(key)][:5] == []
+    differing = [key for key in expected.keys() | actual.keys() if expected.get(key) != actual.get(key)]
+    assert not differing, differing[:5]
 
 
 def strings(count: int, prefix: str = "key:") -> list:

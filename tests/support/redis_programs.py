@@ -17,6 +17,8 @@ Server = collections.namedtuple("Server", "title product versions")
 REFERENCE = Server("Redis 7.0", "Redis", ((7, 0), (7, 0)))
 CURRENT = {"redis8": Server("Redis 8.8", "Redis", ((8, 8), (8, 99))),
            "valkey9": Server("Valkey 9.1", "Valkey", ((9, 1), (9, 99)))}
+# Only the tests of `kvferry copy` use this one.
+EARLIER = {"redis6": Server("Redis 6.2", "Redis", ((6, 2), (6, 2)))}
 # These modules are quick, and depend most on how a server behaves.
 ON_CURRENT_SERVERS = {"test_redis_commands", "test_redis_pool", "test_redis_scripts", "test_redis_transactions",
                       "test_ring_one_server", "test_ring_script_wrapper"}
@@ -50,6 +52,8 @@ def find(server: Server):
 def program(name: str = ""):
     """Returns the path of the current server `name`, of the "reference", or of the default server, or else None."""
     name = name or os.environ.get("KVFERRY_REDIS", "")
+    if name in EARLIER:
+        return find(EARLIER[name])
     if name not in ("", "reference"):
         assert name in CURRENT, "KVFERRY_REDIS must be one of %s" % ", ".join(CURRENT)
         return find(CURRENT[name])

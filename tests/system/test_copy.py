@@ -25,6 +25,7 @@ from check_docs import document_block  # noqa: E402
 
 SERVERS = ["reference", "redis8", "valkey9"]
 SCAN = b"\r\nSCAN\r\n"
+LATE_SCAN = 21  # With 12,000 keys, this one comes after the sample and near the end of the first pass.
 
 
 def slow(*values):
@@ -102,7 +103,7 @@ def test_expiring_fields_move_and_need_a_target_that_has_them(sides, old, new):
     send(target, ("HPERSIST", "hash:3", "FIELDS", 1, "f1"))
     copy(source, target, "--replace")
     assert_same(contents(source), contents(target))
-    assert "for the key 'hash:" in copy(source, sides.server(), status=1)
+    assert "has fields that expire, which need Redis 7.4" in copy(source, sides.server(), status=1)
 
 
 def test_the_newest_types_move_only_to_a_server_that_knows_them(tmp_path, sides):
@@ -404,21 +405,25 @@ def test_a_target_that_restarts_empty_during_the_copy_is_filled_again(sides):
     source, target = sides.server(), sides.server()
     send(source, *strings(12_000))
     scans = itertools.count(1)
-    assert "trying again" in copy(sides.relay(source, SCAN, lambda: next(scans) == 11 and target.restart(), 11), target)
+    assert "trying again" in copy(sides.relay(source, SCAN, lambda: next(scans) == LATE_SCAN and target.restart(), LATE_SCAN), target)
     assert_same(contents(source), contents(target))
 
 
 def test_a_side_that_keeps_failing_ends_the_copy(sides):
     source = sides.server()
     send(source, *strings(3))
-    assert "closed the connection" in copy(sides.relay(source, SCAN, lambda: Relay.CUT, 11), sides.server(), status=1)
+    scans = itertools.count()
+    relay = sides.relay(source, SCAN, lambda: next(scans) and Relay.CUT, 12)  # The first is that of the sample.
+    assert "closed the connection. The target is incomplete" in copy(relay, sides.server(), status=1)
 
 
 @pytest.mark.slow
 def test_a_side_that_stays_away_ends_the_copy(sides):
     source, target = sides.server(), sides.server()
     send(source, *strings(3))
-    assert "cannot write to the target" in copy(sides.relay(source, SCAN, target.kill), target, status=1)
+    scans = itertools.count()
+    relay = sides.relay(source, SCAN, lambda: next(scans) and target.kill(), 2)
+    assert "cannot write to the target" in copy(relay, target, status=1)
 
 
 def test_an_interrupted_copy_fails_and_continues_with_replace(tmp_path, sides):
@@ -427,11 +432,11 @@ def test_an_interrupted_copy_fails_and_continues_with_replace(tmp_path, sides):
     scans, started = itertools.count(1), []
 
     def interrupt():
-        if next(scans) == 11:
+        if next(scans) == LATE_SCAN:
             wait_for(lambda: started, 60, "the test knows the process")[0].interrupt()
             started[0].end(1)
 
-    with Copying(tmp_path, sides.relay(source, SCAN, interrupt, 11), target) as copying:
+    with Copying(tmp_path, sides.relay(source, SCAN, interrupt, LATE_SCAN), target) as copying:
         started.append(copying)
         assert "aborted" in copying.end(1)
     assert 0 < send(target, ("DBSIZE",))[0] < 12_000

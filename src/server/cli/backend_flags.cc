@@ -239,13 +239,12 @@ base::Result<void> add_redis_servers(config::YamlEntries& pool,
     return std::move(parsed).error();
   }
   std::vector<RedisUrl>& urls = *parsed;
-  const RedisUrl login = urls.front();
-  const char* const variable = std::getenv("REDISCLI_AUTH");
-  const bool uses_variable = variable != nullptr && *variable != '\0' && login.password.empty();
+  bool uses_variable = false;
   for (RedisUrl& url : urls) {
-    url.password = uses_variable ? variable : login.password;
+    uses_variable = take_password_variable(url, "REDISCLI_AUTH");
     addresses.push_back(host_and_port(url));
   }
+  const RedisUrl& login = urls.front();
   auto answers = probe_backends(urls);
   if (!answers) {
     return std::move(answers).error();

@@ -1,5 +1,6 @@
 #include "server/cli/redis_url.h"
 
+#include <cstdlib>
 #include <fmt/format.h>
 
 #include "core/base/number_text.h"
@@ -15,6 +16,7 @@ bool read_url_login(std::string_view login, RedisUrl& url) {
   const auto password = http::percent_decoded(login.substr(colon + 1));
   url.user = user.value_or("");
   url.password = password.value_or("");
+  url.has_one_word_login = colon == std::string_view::npos;
   return user && password;
 }
 
@@ -54,6 +56,19 @@ base::Result<RedisUrl> parse_redis_url(std::string_view text) {
                        "%25 for a percent sign");
   }
   return url;
+}
+
+bool take_password_variable(RedisUrl& url, const char* name) {
+  const char* const password = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): never changed
+  if (password == nullptr || *password == '\0' || url.password == password ||
+      (!url.password.empty() && !url.has_one_word_login)) {
+    return false;
+  }
+  if (url.has_one_word_login) {
+    url.user = url.password;
+  }
+  url.password = password;
+  return true;
 }
 
 std::string host_and_port(const RedisUrl& url) {

@@ -57,10 +57,7 @@ std::string read_transfer_operands(const std::vector<std::string>& operands,
   if (url->uses_tls) {
     return "a restore does not use TLS; `kvferry copy` does";
   }
-  if (const char* const password = std::getenv("REDISCLI_AUTH");
-      password != nullptr && url->password.empty()) {
-    url->password = password;
-  }
+  take_password_variable(*url, "REDISCLI_AUTH");
   request.options.server = std::move(url).value();
   return {};
 }

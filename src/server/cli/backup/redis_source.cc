@@ -7,6 +7,7 @@
 #include "ring/model/backup.h"
 #include "server/cli/backup/transfer_text.h"
 #include "server/cli/backup/value_pieces.h"
+#include "server/cli/copy/eviction_guard.h"
 #include "server/cli/copy/key_scan.h"
 #include "server/cli/copy/libraries.h"
 #include "server/cli/copy/survey.h"
@@ -18,12 +19,21 @@ namespace {
 class RedisSpool {
  public:
   RedisSpool(const RedisUrl& url, BackupWriter& writer, ProgressLine& line)
-      : server_({.url = url, .needs_all_keys = false}), writer_(writer), line_(line) {}
+      : server_({.url = url, .needs_all_keys = false, .is_source = true}),
+        writer_(writer),
+        line_(line) {}
 
   base::Result<void> run() {
     server_.connect();
     const Survey before = survey_side(server_);
     expected_keys_ = total_of(before.keys);
+    EvictionGuard evictions;
+    evictions.check(server_, before.servers);
+    for (const std::string& warning : {left_out_text(server_, before), evictions.warning()}) {
+      if (!warning.empty()) {
+        line_.print(warning);
+      }
+    }
     if (server_.is_cluster_node()) {
       line_.print(
           "warning: this node of a Redis Cluster has only its own slots; restore from each "
@@ -41,6 +51,7 @@ class RedisSpool {
       }
     }
     const SurveyedServers after = survey_servers(server_);
+    evictions.check(server_, after);
     if (!server_.is_sound()) {
       return base::Error(base::ErrorCode::Refused,
                          fmt::format("cannot read the server at {}: {}",

@@ -17,8 +17,7 @@ namespace kvferry::cli {
 class CommandBatch {
  public:
   struct Answer {
-    std::string reply{};      // It is empty if it was skipped, or if the connection has failed.
-    bool is_skipped = false;  // The reply was too large.
+    std::string reply{};  // It is empty if it was too large, or if the connection has failed.
     std::size_t connection = 0;
   };
 

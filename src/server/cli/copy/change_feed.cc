@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/protocol/resp/reply_cursor.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::cli {
@@ -33,6 +34,7 @@ std::string ChangeFeed::open() {
     }
     connections_.push_back(std::move(connection));
   }
+  swaps_ = count_swaps();
   return {};
 }
 
@@ -55,6 +57,17 @@ void ChangeFeed::catch_up() {
   for (RedisConnection& connection : connections_) {
     call(connection, {"PING"});  // Any reply will do, also the refusal of an ACL.
   }
+}
+
+void ChangeFeed::check_swaps() {
+  if (count_swaps() != swaps_) {
+    keys_.add_gap();
+  }
+}
+
+std::string ChangeFeed::count_swaps() {
+  const std::string reply = source_.call(0, {"INFO", "commandstats"});
+  return std::string(resp::info_field(resp::bulk_of(reply).value_or(""), "cmdstat_swapdb"));
 }
 
 std::string ChangeFeed::receive(RedisConnection& connection) {

@@ -28,6 +28,8 @@ class ChangeFeed {
   void poll();
   /// Also waits for the names that the source has already sent, and so notices a dead connection.
   void catch_up();
+  /// Leaves a gap if the source has run SWAPDB since open(). It uses the source's own connection.
+  void check_swaps();
 
   ChangedKeys& keys() noexcept { return keys_; }
 
@@ -36,10 +38,12 @@ class ChangeFeed {
   std::string receive(RedisConnection& connection);
   std::string call(RedisConnection& connection, std::initializer_list<std::string_view> words);
   void check(const RedisConnection& connection);
+  std::string count_swaps();
 
   Side& source_;
   std::vector<RedisConnection> connections_;
   ChangedKeys keys_;
+  std::string swaps_;
 };
 
 }  // namespace kvferry::cli

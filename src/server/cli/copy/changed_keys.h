@@ -28,6 +28,7 @@ class ChangedKeys {
   /// Adds the keys that a push of CLIENT TRACKING names. It accepts any bytes. A flush, and a push
   /// that it cannot read, leave a gap.
   void add_push(std::string_view push, base::SteadyTime now);
+  void add(std::string_view key, base::SteadyTime now);
   void add_gap();
 
   /// Removes and returns up to `count` keys.
@@ -35,6 +36,7 @@ class ChangedKeys {
   /// Returns whether there has been a gap since the last call.
   bool take_gap() noexcept { return std::exchange(has_gap_, false); }
 
+  bool contains(std::string_view key) const { return names_.contains(key); }
   std::size_t size() const noexcept { return queue_.size(); }
   /// Returns when the key that has waited longest was named.
   std::optional<base::SteadyTime> oldest() const;
@@ -44,8 +46,6 @@ class ChangedKeys {
     std::string key;
     base::SteadyTime time;
   };
-
-  void add(std::string_view key, base::SteadyTime now);
 
   std::deque<Change> queue_;
   std::unordered_set<std::string_view> names_;  // They point into `queue_`.

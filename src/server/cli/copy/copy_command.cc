@@ -24,14 +24,18 @@ namespace {
 
 constexpr int kExitCopyFailed = 1;
 constexpr int kExitCopyDifferent = 4;
+/// With KVFERRY_TEST_HOOKS=1, this replaces the quiet seconds.
+constexpr base::Millis kTestQuietTime{250};
 
 constexpr std::string_view kCopyUsage =
-    "usage: kvferry copy [--replace] [--follow] [TLS OPTIONS] SOURCE TARGET\n"
+    "usage: kvferry copy [--check] [--replace] [--follow] [TLS OPTIONS] SOURCE TARGET\n"
     "\n"
     "Copies all keys and function libraries between servers, Redis Clusters, pools,\n"
     "stores and rings. It never writes to SOURCE. Each side is a URL, with rediss://\n"
     "for TLS: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]\n"
     "\n"
+    "  --check               run the checks on both sides and on a sample of the\n"
+    "                        keys, say what would be copied, and write nothing\n"
     "  --replace             accept a target with keys, and make it equal to the\n"
     "                        source: keys that only the target has are deleted\n"
     "  --follow              keep the target equal to the source; after the writers\n"
@@ -99,10 +103,7 @@ std::string read_side(const std::string& operand, const SideArguments& given, Si
   }
   side.url = std::move(url).value();
   side.connection.password_variable = given.password_variable;
-  if (const char* const password = std::getenv(given.password_variable.c_str());
-      password != nullptr && side.url.password.empty()) {
-    side.url.password = password;
-  }
+  take_password_variable(side.url, given.password_variable.c_str());
   const net::TlsOptions& tls = given.tls;
   if (tls.cert.empty() && !tls.key.empty()) {
     return fmt::format("--{0}-key needs --{0}-cert", given.role);
@@ -147,13 +148,15 @@ std::string read_copy_operands(const std::vector<std::string>& operands,
 }  // namespace
 
 int run_copy(const std::vector<std::string>& arguments) {
-  CopyOptions options{
-      .should_finish = [] { return copy_interrupted_at.load() != kNotInterrupted; }};
+  CopyOptions options{.source = {.is_source = true}, .should_finish = [] {
+                        return copy_interrupted_at.load() != kNotInterrupted;
+                      }};
   SideArguments source{"source", "KVFERRY_SOURCE_PASSWORD"};
   SideArguments target{"target", "KVFERRY_TARGET_PASSWORD"};
   const Subcommand command{"copy",
                            std::string(kCopyUsage),
-                           {{"--replace", &options.may_replace},
+                           {{"--check", &options.only_checks},
+                            {"--replace", &options.may_replace},
                             {"--follow", &options.follows},
                             {"--source-cacert", &source.tls.ca},
                             {"--source-cert", &source.tls.cert},
@@ -177,7 +180,16 @@ int run_copy(const std::vector<std::string>& arguments) {
       !mistake.empty()) {
     return command.refuse(mistake);
   }
-  handle_copy_signals(options.follows);
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): never changed
+  if (const char* const hooks = std::getenv("KVFERRY_TEST_HOOKS");
+      hooks != nullptr && std::string_view(hooks) == "1") {
+    options.quiet_time = kTestQuietTime;
+  }
+  if (!options.only_checks) {
+    handle_copy_signals(options.follows);
+  } else {
+    static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
+  }
   ProgressLine line(stdout, terminal_columns(stdout));
   const CopyVerdict verdict = run_copy_job(options, line);
   if (verdict.kind == CopyVerdict::Kind::Equal) {

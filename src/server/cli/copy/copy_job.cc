@@ -27,18 +27,24 @@ constexpr unsigned kOutagesMax = 10;
 class CopyJob {
  public:
   CopyJob(const CopyOptions& options, ProgressLine& line)
-      : options_(options), line_(line), mirror_(options.source, options.target) {}
+      : options_(options),
+        line_(line),
+        mirror_(options.source, options.target, options.may_replace) {}
 
   CopyVerdict run() {
-    std::string refusal = mirror_.connect();
-    if (refusal.empty() && mirror_.is_sound()) {
-      refusal = mirror_.check_content(options_.may_replace);
+    FirstChecks checks{.refusal = mirror_.connect()};
+    if (checks.refusal.empty() && mirror_.is_sound()) {
+      checks = mirror_.check();
     }
-    if (!refusal.empty() || !mirror_.is_sound()) {
-      return {.text = (mirror_.is_sound() ? refusal : failure_text()) + ". Nothing was copied."};
+    if (!checks.refusal.empty() || !mirror_.is_sound()) {
+      return {.text =
+                  (mirror_.is_sound() ? checks.refusal : failure_text()) + ". Nothing was copied."};
     }
-    if (mirror_.is_source_replica()) {
-      line_.print("warning: the source is a replica, so it may lack its primary's last writes");
+    for (const std::string& warning : mirror_.warnings()) {
+      line_.print(warning);
+    }
+    if (options_.only_checks) {
+      return {CopyVerdict::Kind::Equal, plan_text(checks)};
     }
     for (;;) {
       CopyVerdict verdict = options_.follows ? follow() : copy_once();
@@ -63,6 +69,7 @@ class CopyJob {
 
   CopyVerdict copy_once() {
     run_pass("copy", Changes::Copy, [](const PassProgress&) { return true; });
+    mirror_.await_quiet(options_.quiet_time);
     const bool is_unwritten = mirror_.is_source_unwritten();
     // A write whose reply was lost in an outage may have taken effect after its repetition.
     const bool is_undisturbed = outages_ == 0 && !mirror_.needs_pass();
@@ -93,7 +100,7 @@ class CopyJob {
   }
 
   CopyVerdict follow() {
-    const std::string refusal = mirror_.feed().open();
+    const std::string refusal = mirror_.follow();
     if (!refusal.empty() && !std::exchange(has_explained_passes_, true)) {
       line_.print(
           fmt::format("copy: the source does not report changed keys ({}), so the command repeats "
@@ -101,7 +108,7 @@ class CopyJob {
                       refusal));
     }
     bool has_caught_up = false;
-    while (mirror_.is_sound() && !options_.should_finish()) {
+    while (mirror_.is_sound() && !options_.should_finish() && foreign_key_.empty()) {
       if (mirror_.needs_pass() || !mirror_.feed().is_open()) {
         follow_by_pass();
       } else {
@@ -114,6 +121,9 @@ class CopyJob {
                         contents()));
       }
     }
+    if (!foreign_key_.empty()) {
+      return foreign_verdict();
+    }
     return mirror_.is_sound() ? finish() : CopyVerdict();
   }
 
@@ -122,7 +132,11 @@ class CopyJob {
     PassProgress pass;
     mirror_.finish_changes(Changes::Copy, pass.differences);
     for (unsigned count = 0; count < kLastPassesMax && mirror_.is_sound(); ++count) {
+      mirror_.await_quiet(options_.quiet_time);
       pass = run_pass("compare", Changes::Compare, [](const PassProgress&) { return true; });
+      if (!foreign_key_.empty()) {
+        return foreign_verdict();
+      }
       if (is_clean(pass)) {
         return success("both sides are equal, with ");
       }
@@ -181,6 +195,7 @@ class CopyJob {
     if (pass.is_complete) {
       show(pass);
     }
+    foreign_key_ = mirror_.is_sound() ? pass.differences.foreign_key : "";
     return pass;
   }
 
@@ -218,6 +233,24 @@ class CopyJob {
           "you use the target, or scheduled jobs will run on both sides.",
           counted_text(count, "blocked client", "blocked clients")));
     }
+  }
+
+  CopyVerdict foreign_verdict() const {
+    return {CopyVerdict::Kind::Different,
+            fmt::format("another client has written {} on the target, so the command has stopped "
+                        "and kept it. If the application already uses the target, do not copy "
+                        "again; the target may lack the source's last writes. Otherwise stop that "
+                        "client, and run the command again with --replace.",
+                        foreign_key_)};
+  }
+
+  std::string plan_text(const FirstChecks& checks) const {
+    std::string types;
+    for (const auto& [type, count] : checks.sampled_types) {
+      types += fmt::format("{} {} of type {}", types.empty() ? "; a sample has" : ",", count, type);
+    }
+    return fmt::format("the target accepts the source's {}{}. Nothing was written.",
+                       contents_text(mirror_.source_keys(), checks.libraries), types);
   }
 
   bool is_clean(const PassProgress& pass) const {
@@ -264,7 +297,8 @@ class CopyJob {
   Mirror mirror_;
   /// The target has every change that the source had at this time.
   std::optional<base::SteadyTime> synced_at_;
-  unsigned outages_ = 0;  // Only those while the copy is meant to end.
+  std::string foreign_key_;  // From the last pass.
+  unsigned outages_ = 0;     // Only those while the copy is meant to end.
   bool has_begun_ = false;
   bool has_explained_passes_ = false;
 };

@@ -1,10 +1,10 @@
 // Runs a copy from its first check to its verdict, and reports what it does.
 //
-//   without `follows`:  check --> pass --> counters prove that nothing has changed? --> equal
-//                                              `--> comparing pass --> equal or different
+//   without `follows`:  check --> pass --> wait --> do counters prove no change? --> equal
+//                                                       `--> comparing pass --> equal or different
 //
 //   with `follows`:     check --> pass <--> changed keys
-//                                  `--(finish)--> comparing passes until one finds no difference
+//                                  `--(finish)--> wait and compare, until there is no difference
 //
 // After a temporary failure it connects again and starts a new pass. It keeps no state on disk,
 // because a pass finds out what is left to do.
@@ -16,6 +16,7 @@
 #include <functional>
 #include <string>
 
+#include "core/base/clock.h"
 #include "server/cli/copy/side.h"
 #include "server/cli/ring/terminal_text.h"
 
@@ -26,6 +27,9 @@ struct CopyOptions {
   SideOptions target{};  // Its URL names a database if and only if the source's does.
   bool may_replace = false;
   bool follows = false;
+  bool only_checks = false;
+  /// Success needs a source that has not changed for this long, which reveals a forgotten writer.
+  base::Millis quiet_time{3'000};
   /// Returns true once the operator has asked a following copy to finish.
   std::function<bool()> should_finish{};
 };

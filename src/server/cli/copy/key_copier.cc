@@ -42,15 +42,21 @@ void KeyCopier::repair(std::uint16_t database, std::span<const std::string> keys
   const std::int64_t now =
       std::chrono::floor<base::Millis>(std::chrono::system_clock::now().time_since_epoch()).count();
   // A server before Redis 7.0 reports only how long a key has left.
-  const bool has_exact_times = source_.has_expiry_times() && target_.has_expiry_times();
+  const bool has_exact_times = source_.traits().is_redis_7 && target_.traits().is_redis_7;
   const base::Millis tolerance = has_exact_times ? base::Millis(0) : kCopyClockSkewMax;
   std::vector<std::string> stale;
   for (std::size_t i = 0; i < keys.size() && is_sound(); ++i) {
     const Likeness likeness = compare_digests(wanted[i], present[i], now, tolerance);
     const bool is_changed_dump = wanted[i].is_dump && origin == Origin::Feed;
     if (likeness == Likeness::Different || is_changed_dump) {
-      found.add(key_text(database, keys[i]));
-      deleted_keys_ += wanted[i].expiry == convergence::kAbsent ? 1U : 0U;
+      const bool is_extra = wanted[i].expiry == convergence::kAbsent;
+      const bool is_overwritten =
+          present[i].expiry != convergence::kAbsent && wanted[i].is_exact && present[i].is_exact;
+      if (!take_difference(database, keys[i],
+                           origin == Origin::Scan && (is_extra || is_overwritten), found)) {
+        continue;
+      }
+      deleted_keys_ += is_extra ? 1U : 0U;
     } else if (likeness == Likeness::Unknown && wanted[i].is_dump) {
       found.unequal_dump = key_text(database, keys[i]);
     }
@@ -64,12 +70,13 @@ void KeyCopier::repair(std::uint16_t database, std::span<const std::string> keys
 void KeyCopier::prune(std::uint16_t database, std::span<const std::string> keys,
                       Differences& found) {
   if (!source_.try_select(database)) {
-    for (const std::string& key : keys) {
-      found.add(key_text(database, key));
-    }
+    std::vector<std::string> extra(keys.begin(), keys.end());
+    std::erase_if(extra, [&](const std::string& key) {
+      return !take_difference(database, key, true, found);
+    });
     select_target(database);
-    remove(keys);
-    deleted_keys_ += is_sound() ? keys.size() : 0;
+    remove(extra);
+    deleted_keys_ += is_sound() ? extra.size() : 0;
     return;
   }
   CommandBatch batch;
@@ -89,6 +96,18 @@ void KeyCopier::prune(std::uint16_t database, std::span<const std::string> keys,
   repair(database, missing, found);
 }
 
+bool KeyCopier::take_difference(std::uint16_t database, const std::string& key, bool may_be_foreign,
+                                Differences& found) const {
+  found.add(key_text(database, key));
+  if (!may_be_foreign || !hooks_.is_foreign(key)) {
+    return true;
+  }
+  if (found.foreign_key.empty()) {
+    found.foreign_key = key_text(target_.url().database.value_or(database), key);
+  }
+  return false;
+}
+
 void KeyCopier::select_target(std::uint16_t database) {
   const std::uint16_t number = target_.url().database.value_or(database);
   if (number != target_.database()) {
@@ -101,7 +120,7 @@ std::vector<ValueDigest> KeyCopier::digests_of(ValueReader& reader,
                                                std::span<const std::string> keys) const {
   std::vector<ValueDigest> digests(keys.size());
   reader.read(keys, [&](const ValuePiece& piece) {
-    digests[piece.index].add(piece);
+    digests[piece.index].add(piece, source_.traits().is_redis_7 && target_.traits().is_redis_7);
     if (!piece.is_last) {
       hooks_.on_piece();
     }

@@ -24,6 +24,8 @@ struct Differences {
   std::string example{};  // Names the first key or library.
   /// Names a key whose two payloads of DUMP differ, which alone does not count as a difference.
   std::string unequal_dump{};
+  /// Names the first key that another client has written on the target, and that was left as it is.
+  std::string foreign_key{};
 
   void add(std::string name) {
     if (count++ == 0) {
@@ -42,6 +44,9 @@ class KeyCopier {
     /// Runs after the source has been found to lack keys, and before the target deletes them. It
     /// prevents that by failing the source.
     std::function<void()> before_deleting;
+    /// Runs for a key that the target has, and the source lacks or has with another value. If it
+    /// returns true, the key stays as it is.
+    std::function<bool(const std::string& key)> is_foreign;
   };
 
   KeyCopier(Side& source, Side& target, Hooks hooks)
@@ -58,6 +63,7 @@ class KeyCopier {
   void prune(std::uint16_t database, std::span<const std::string> keys, Differences& found);
   /// Waits for the writes. It must precede any other use of the target.
   void drain() { writer_.drain(); }
+  base::SteadyTime last_write() const noexcept { return writer_.last_write(); }
 
   /// Counts the keys that repair() and prune() have found only in the target.
   std::uint64_t deleted_keys() const noexcept { return deleted_keys_; }
@@ -67,6 +73,9 @@ class KeyCopier {
   bool is_sound() const noexcept { return source_.is_sound() && target_.is_sound(); }
   void select_target(std::uint16_t database);
   std::vector<ValueDigest> digests_of(ValueReader& reader, std::span<const std::string> keys) const;
+  /// Counts the key as a difference, and returns false if it must not be written.
+  bool take_difference(std::uint16_t database, const std::string& key, bool may_be_foreign,
+                       Differences& found) const;
   void remove(std::span<const std::string> keys);
 
   Side& source_;

@@ -1,21 +1,45 @@
 #include "server/cli/copy/large_value_reader.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "core/base/number_text.h"
 #include "ring/stores/resp_text.h"
+#include "server/cli/copy/eviction_guard.h"
 #include "server/cli/copy/value_reads.h"
 
 namespace kvferry::cli {
 namespace {
 
-/// A reply that is too large divides the number of elements by this. One that would fit this many
-/// times doubles it.
-constexpr std::size_t kPieceShrinkFactor = 8;
+/// The memory that a server needs for each element of any collection but a list, beside its bytes.
+constexpr std::uint64_t kElementOverheadBytes = 128;
 /// No range can begin behind this id.
 constexpr std::string_view kHighestStreamId = "18446744073709551615-18446744073709551615";
+
+/// Redis before 6.2 has no ranges that leave out their first id.
+std::string id_after(std::string_view id) {
+  const std::uint64_t time = base::leading_number(id);
+  const std::uint64_t sequence = base::leading_number(id.substr(id.find('-') + 1));
+  return fmt::format("{}-{}", sequence == UINT64_MAX ? time + 1 : time, sequence + 1);
+}
+
+/// A string and a Dump count as one element, which has the size of the largest piece.
+PieceSizer sizer_for(Side& side, const ValuePiece& piece, const KeySize& size) {
+  const std::uint64_t goal = reply_goal_bytes(side);
+  if (size.type == "string") {
+    return {goal, std::min<std::uint64_t>(size.bytes.value_or(0), kValuePieceBytes), 1};
+  }
+  if (size.bytes && *size.bytes <= goal) {
+    return {goal, *size.bytes, PieceSizer::kElementsMax};
+  }
+  const auto [bytes, elements] = measure_value(side, piece.key, size.type);
+  const std::uint64_t overhead = size.type == "list" ? 0 : elements * kElementOverheadBytes;
+  return {goal, bytes - std::min(bytes, overhead), elements};
+}
 
 }  // namespace
 
@@ -24,20 +48,20 @@ bool is_replaced_key(std::string_view reply) noexcept {
          reply.starts_with("-ERR no such key");
 }
 
+LargeValueReader::LargeValueReader(Side& side, const ValuePiece& first, const KeySize& size,
+                                   const PieceSink& sink)
+    : side_(side), piece_(first), sink_(sink), sizer_(sizer_for(side, first, size)) {}
+
 bool LargeValueReader::read_value() {
   using convergence::Encoding;
   const Encoding encoding = piece_.encoding;
-  const bool is_string = encoding == Encoding::String;
-  const bool reads_times = encoding == Encoding::Hash && side_.has_field_expiry();
-  if (is_string || encoding == Encoding::Dump) {
-    count_ = 1;  // Neither has elements, so no reply is too large.
-  }
-  const auto count = [&] { return is_string ? kValuePieceBytes : count_; };
+  const bool reads_times = encoding == Encoding::Hash && side_.traits().has_field_expiry;
   for (ValuePosition position;;) {
-    const std::string reply = fetch([&](std::string& command) {
-      append_slice_read(command, piece_.key, encoding, position, count());
-    });
-    const std::optional<ValueSlice> slice = read_slice(reply, encoding, position, count());
+    const std::size_t count = encoding == Encoding::String ? kValuePieceBytes : sizer_.count();
+    std::string command;
+    append_slice_read(command, piece_.key, encoding, position, count);
+    const std::string reply = fetch(command);
+    const std::optional<ValueSlice> slice = read_slice(reply, encoding, position, count);
     if (!slice) {
       return give_up(reply);
     }
@@ -68,7 +92,7 @@ bool LargeValueReader::add_field_expiry(std::string& fields) {
   }
   std::string command;
   append_field_expiry_read(command, piece_.key, piece_.bytes);
-  const std::string times = run(command, kRedisReplyBytesMax).value_or("");
+  const std::string times = run(command);
   std::optional<ExpiringFields> joined = join_field_expiry(piece_.bytes, times);
   if (!joined) {
     return give_up(times);
@@ -81,7 +105,7 @@ bool LargeValueReader::add_field_expiry(std::string& fields) {
 bool LargeValueReader::read_stream() {
   std::string command;
   convergence::append_command(command, {"XINFO", "STREAM", piece_.key, "FULL", "COUNT", "1"});
-  const std::string reply = run(command, kRedisReplyBytesMax).value_or("");
+  const std::string reply = run(command);
   StreamPart state;
   if (!read_stream_info(reply, state)) {
     return give_up(reply);
@@ -107,19 +131,19 @@ bool LargeValueReader::read_pending(std::string_view group) {
   StreamPart part{.groups = {{.name = group}}};
   std::vector<PendingEntry>& pending = part.groups.front().pending;
   for (std::string start = "-";;) {
-    const std::string reply = fetch([&](std::string& command) {
-      convergence::append_command(command, {"XPENDING", piece_.key, group, start, "+",
-                                            convergence::Decimal(count_).text()});
-    });
+    std::string command;
+    convergence::append_command(command, {"XPENDING", piece_.key, group, start, "+",
+                                          convergence::Decimal(kSmallValueElements).text()});
+    const std::string reply = run(command);
     if (!read_pending_entries(reply, pending)) {
       return give_up(reply);
     }
     piece_.stream = &part;
     emit(false);
-    if (pending.size() < count_ || pending.back().id == kHighestStreamId) {
+    if (pending.size() < kSmallValueElements || pending.back().id == kHighestStreamId) {
       return true;
     }
-    start = "(" + std::string(pending.back().id);
+    start = id_after(pending.back().id);
   }
 }
 
@@ -128,45 +152,38 @@ bool LargeValueReader::read_entries(StreamPart& state) {
   StreamPart part;
   std::int64_t entries = 0;
   for (std::string start = "-";;) {
-    const std::string reply = fetch([&](std::string& command) {
-      convergence::append_command(command, {"XRANGE", piece_.key, start, state.last_id, "COUNT",
-                                            convergence::Decimal(count_).text()});
-    });
+    const std::size_t count = sizer_.count();
+    std::string command;
+    convergence::append_command(command, {"XRANGE", piece_.key, start, state.last_id, "COUNT",
+                                          convergence::Decimal(count).text()});
+    const std::string reply = fetch(command);
     if (!read_stream_entries(reply, part.entries)) {
       return give_up(reply);
     }
     piece_.stream = &part;
     emit(false);
     entries += std::ssize(part.entries);
-    if (part.entries.size() < count_ || part.entries.back().id == state.last_id) {
+    if (part.entries.size() < count || part.entries.back().id == state.last_id) {
       return entries <= state.entries_added;  // Otherwise this is another stream by now.
     }
-    start = "(" + std::string(part.entries.back().id);
+    start = id_after(part.entries.back().id);
   }
 }
 
-std::string LargeValueReader::fetch(const Compose& compose) {
-  if (last_reply_bytes_ != 0 && last_reply_bytes_ < kValuePieceBytes / kPieceShrinkFactor) {
-    count_ = std::min(2 * count_, kElementsMax);
+std::string LargeValueReader::fetch(std::string_view command) {
+  require_free_bytes(side_, piece_.key, sizer_.element_bytes());
+  std::string reply = run(command);
+  if (piece_.encoding != convergence::Encoding::String) {
+    sizer_.advance(reply.size());
   }
-  for (;; count_ = std::max<std::size_t>(count_ / kPieceShrinkFactor, 1)) {
-    std::string command;
-    compose(command);
-    std::optional<std::string> reply =
-        run(command, count_ == 1 ? kRedisReplyBytesMax : kValuePieceBytes);
-    if (reply || count_ == 1) {
-      last_reply_bytes_ = reply ? reply->size() : 0;
-      return std::move(reply).value_or("");
-    }
-  }
+  return reply;
 }
 
-std::optional<std::string> LargeValueReader::run(std::string_view command, std::size_t bytes_max) {
+std::string LargeValueReader::run(std::string_view command) {
   CommandBatch batch;
   batch.add_encoded(piece_.key, command);
-  side_.exchange(batch, bytes_max);
-  CommandBatch::Answer& answer = batch.answer(0);
-  return answer.is_skipped ? std::nullopt : std::optional(std::move(answer.reply));
+  side_.exchange(batch);
+  return std::move(batch.answer(0).reply);
 }
 
 bool LargeValueReader::give_up(std::string_view reply) {

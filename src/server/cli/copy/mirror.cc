@@ -4,11 +4,13 @@
 #include <chrono>
 #include <fmt/format.h>
 #include <ranges>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "server/cli/backup/transfer_text.h"
 #include "server/cli/copy/key_scan.h"
+#include "server/cli/copy/key_sizes.h"
 #include "server/cli/copy/libraries.h"
 #include "server/cli/copy/same_data.h"
 
@@ -22,31 +24,27 @@ constexpr base::Millis kSurveyIntervalMin{1'000};
 constexpr base::Millis kSurveyIntervalMax{10'000};
 /// A pass handles this many changed keys after each page, which is about twice the page itself.
 constexpr std::size_t kChangesPerStep = 2048;
-
-bool has_own_replica(const Survey& survey) {
-  return std::ranges::any_of(survey.servers | std::views::values, [](const ServerFacts& facts) {
-    return facts.is_replica && !facts.is_backend;
-  });
-}
+/// A changed key above this size waits for the end of a pass.
+constexpr std::uint64_t kPostponedBytesMin = std::uint64_t{16} << 10;
+/// A pool or a ring may name a key this long after its reads have returned the new value.
+constexpr base::Millis kNamingDelayMax{1'000};
+constexpr base::Millis kQuietPollInterval{20};
 
 }  // namespace
 
-Mirror::Mirror(SideOptions source, SideOptions target)
+Mirror::Mirror(SideOptions source, SideOptions target, bool may_replace)
     : source_(std::move(source)),
       target_(std::move(target)),
       copier_(source_, target_,
               {.on_piece = [this] { feed_.poll(); },
-               .before_deleting =
-                   [this] {
-                     if (has_restarted(of_source_.servers, survey_servers(source_))) {
-                       survey_source();
-                     }
-                   }}) {}
+               .before_deleting = [this] { check_before_deleting(); },
+               .is_foreign = [this](const std::string& key) { return is_foreign(key); }}),
+      may_replace_(may_replace) {}
 
 std::string Mirror::connect() {
   feed_.close();
   copier_.drain();
-  needs_pass_ = true;
+  note_gap(source_.generation() != 0);
   // A new connection to kvferry counts as its restart, so a source that works keeps its own.
   if (source_.generation() == 0 || !source_.is_sound()) {
     source_.connect();
@@ -63,51 +61,26 @@ std::string Mirror::connect() {
   return is_sound() ? refusal : "";
 }
 
-std::string Mirror::check_content(bool may_replace) {
-  if (target_.bypasses_ring()) {
-    return "the target is the store of a ring's node, which would not replicate the copied keys; "
-           "give the node's client port, such as 8102";
+std::vector<std::string> Mirror::warnings() const {
+  std::vector<std::string> texts{left_out_text(source_, of_source_), evictions_.warning()};
+  if (has_own_replica(of_source_)) {
+    texts.emplace_back(
+        "warning: the source is a replica, so it may lack its primary's last writes");
   }
-  if (is_ring_store(target_, of_target_)) {
-    return "the target is the Redis server of a ring's node, which would erase the copied keys; "
-           "give the node's client port, such as 8102. If no ring uses the server any more, empty "
-           "it with FLUSHALL";
-  }
-  const std::string keys = contents_text(target_keys(), 0);
-  if (of_source_.keys.empty() && !of_target_.keys.empty()) {
-    return fmt::format(
-        "the source is empty, and the target has {}; the source comes first on the command line. "
-        "To empty the target, flush it",
-        keys);
-  }
-  if (is_source_replica() && !of_target_.keys.empty() &&
-      !knows_all_histories(target_, of_target_)) {
-    return "cannot tell whether the source and the target are the same data, because the source is "
-           "a replica and the target does not show all its servers; give the address of the "
-           "replica's primary";
-  }
-  check_databases();
-  if (may_replace || !is_sound()) {
-    return {};
-  }
-  if (!of_target_.keys.empty()) {
-    return fmt::format(
-        "the target has {}; add --replace to make it equal to the source, which overwrites or "
-        "deletes them",
-        keys);
-  }
-  const std::vector<std::string> names = find_displaced_libraries(read_libraries(source_), target_);
-  if (names.empty() || !is_sound()) {
-    return {};
-  }
-  return fmt::format("the target has {}, and the source has another or none; add --replace",
-                     library_text(names.front()));
+  std::erase(texts, "");
+  return texts;
+}
+
+std::string Mirror::follow() {
+  std::string refusal = feed_.open();
+  note_gap(!refusal.empty());
+  return refusal;
 }
 
 PassProgress Mirror::run_pass(Changes changes, const OnPage& on_page) {
   // The survey comes second, so that it sees every database that a forgotten change has filled.
   feed_.poll();
-  feed_.keys().take_gap();
+  note_gap(feed_.keys().take_gap());
   survey();
   needs_pass_ = false;
   source_at_pass_ = of_source_.servers;
@@ -116,7 +89,7 @@ PassProgress Mirror::run_pass(Changes changes, const OnPage& on_page) {
   PassProgress progress{.expected_keys = total_of(in_source)};
   // A last pass compares even with an empty target, because it must count what was missing.
   const bool is_blind = in_target.empty() && changes == Changes::Copy;
-  check_databases();
+  require_databases(of_source_, target_);
   copy_libraries(progress.differences);
   std::vector<std::string> keys;
   for (const std::uint16_t database : in_source | std::views::keys) {
@@ -154,22 +127,44 @@ PassProgress Mirror::run_pass(Changes changes, const OnPage& on_page) {
 }
 
 bool Mirror::end_page(Changes changes, PassProgress& progress, const OnPage& on_page) {
-  take_changes(changes, progress.differences);
+  take_changes(changes, progress.differences, true);
   watch();
-  const bool goes_on = is_sound() && on_page(progress);
+  const bool goes_on = is_sound() && on_page(progress) && progress.differences.foreign_key.empty();
   needs_pass_ |= !goes_on;
   return goes_on;
 }
 
-void Mirror::check_databases() {
-  for (const auto& [database, keys] : of_source_.keys) {
-    const std::uint16_t number = target_.url().database.value_or(database);
-    if (!target_.try_select(number)) {
-      target_.fail(SideFailure::Permanent,
-                   fmt::format("it has no database {}, which would get {}; to copy only one "
-                               "database, name it in the source's URL",
-                               number, contents_text(keys, 0)));
-    }
+void Mirror::note_gap(bool has_gap) {
+  has_gap_ |= has_gap;
+  needs_pass_ |= has_gap;
+}
+
+/// Without --replace the target was empty at first. Until there is a gap, the source has therefore
+/// named each key that differs because of its own writes.
+bool Mirror::is_foreign(const std::string& key) {
+  const auto is_explained = [&] {
+    note_gap(feed_.keys().take_gap() || postponed_.take_gap());
+    return may_replace_ || has_gap_ || feed_.keys().contains(key) || postponed_.contains(key);
+  };
+  if (!is_explained()) {
+    feed_.catch_up();
+  }
+  if (!is_explained() && feed_.is_open() && !has_found_foreign_key_) {
+    std::this_thread::sleep_for(kNamingDelayMax);
+    feed_.catch_up();
+    feed_.check_swaps();
+    survey();
+  }
+  const bool is_found = !is_explained();
+  has_found_foreign_key_ |= is_found;
+  return is_found;
+}
+
+void Mirror::check_before_deleting() {
+  const SurveyedServers now = survey_servers(source_);
+  evictions_.check(source_, now);
+  if (has_restarted(of_source_.servers, now)) {
+    survey_source();
   }
 }
 
@@ -183,18 +178,36 @@ void Mirror::copy_libraries(Differences& found) {
   }
 }
 
-void Mirror::take_changes(Changes changes, Differences& found) {
+void Mirror::take_changes(Changes changes, Differences& found, bool postpones) {
   feed_.poll();
-  needs_pass_ |= feed_.keys().take_gap();
-  const std::vector<std::string> keys = feed_.keys().take(kChangesPerStep);
+  note_gap(feed_.keys().take_gap() || postponed_.take_gap());
+  std::vector<std::string> keys = feed_.keys().take(kChangesPerStep);
   // A survey can add a database while the keys are handled.
   for (const std::uint16_t database : std::vector(databases_.begin(), databases_.end())) {
+    if (postpones && !keys.empty()) {
+      postpone_large(database, keys);
+    }
     if (changes == Changes::Copy) {
       copier_.copy(database, keys);
     } else {
       copier_.repair(database, keys, found, KeyCopier::Origin::Feed);
     }
   }
+}
+
+void Mirror::postpone_large(std::uint16_t database, std::vector<std::string>& keys) {
+  source_.select(database);
+  const std::vector<KeySize> sizes =
+      measure_keys(source_, std::vector<std::string_view>(keys.begin(), keys.end()));
+  std::vector<std::string> small;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (sizes[i].bytes.value_or(kPostponedBytesMin) < kPostponedBytesMin) {
+      small.push_back(std::move(keys[i]));
+    } else {
+      postponed_.add(keys[i], std::chrono::steady_clock::now());
+    }
+  }
+  keys = std::move(small);
 }
 
 void Mirror::copy_changes() {
@@ -206,12 +219,24 @@ void Mirror::copy_changes() {
 
 void Mirror::finish_changes(Changes changes, Differences& found) {
   feed_.catch_up();
+  for (const std::string& key : postponed_.take(postponed_.size())) {
+    feed_.keys().add(key, std::chrono::steady_clock::now());
+  }
   // Later keys are left waiting, because writers that have not stopped would never let this end.
   std::size_t steps = (feed_.keys().size() / kChangesPerStep) + 1;
   for (; steps > 0 && is_sound(); --steps) {
     take_changes(changes, found);
   }
   copier_.drain();
+}
+
+void Mirror::await_quiet(base::Millis time) {
+  copier_.drain();
+  while (is_sound() && std::chrono::steady_clock::now() < copier_.last_write() + time) {
+    std::this_thread::sleep_for(kQuietPollInterval);
+    feed_.poll();
+  }
+  survey();
 }
 
 void Mirror::watch() {
@@ -232,8 +257,9 @@ void Mirror::survey() {
 }
 
 void Mirror::survey_source() {
-  needs_pass_ |= source_.have_slots_moved();
+  note_gap(source_.have_slots_moved());
   Survey now = survey_side(source_);
+  evictions_.check(source_, now.servers);
   if (!source_.is_sound()) {
     return;
   }
@@ -247,7 +273,7 @@ void Mirror::survey_source() {
                              contents_text(total_of(of_source_.keys), 0)));
     return;
   }
-  needs_pass_ |= has_restarted(of_source_.servers, now.servers);
+  note_gap(has_restarted(of_source_.servers, now.servers));
   for (const std::uint16_t database : now.keys | std::views::keys) {
     needs_pass_ |= databases_.insert(database).second;
   }
@@ -255,7 +281,7 @@ void Mirror::survey_source() {
 }
 
 void Mirror::survey_target() {
-  needs_pass_ |= target_.have_slots_moved();
+  note_gap(target_.have_slots_moved());
   Survey now = survey_side(target_);
   if (!target_.is_sound()) {
     return;
@@ -266,7 +292,7 @@ void Mirror::survey_target() {
     target_.fail(SideFailure::Permanent,
                  fmt::format("it has evicted {}; give it more memory", contents_text(evicted, 0)));
   }
-  needs_pass_ |= has_restarted(of_target_.servers, now.servers);
+  note_gap(has_restarted(of_target_.servers, now.servers));
   of_target_ = std::move(now);
 }
 
@@ -277,10 +303,6 @@ bool Mirror::is_source_unwritten() const {
 bool Mirror::have_equal_counts() const {
   return std::ranges::equal(of_source_.keys | std::views::values,
                             of_target_.keys | std::views::values);
-}
-
-bool Mirror::is_source_replica() const {
-  return has_own_replica(of_source_);
 }
 
 }  // namespace kvferry::cli

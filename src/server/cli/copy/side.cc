@@ -17,10 +17,10 @@ namespace kvferry::cli {
 namespace {
 
 constexpr unsigned kSideRedirectsMax = 5;
-/// A reply of this size is never skipped, so that errors and numbers always arrive.
-constexpr std::size_t kUnskippedReplyBytes = 1024;
-/// The servers of a pool or a cluster may differ in their version, so probes use this many keys.
-constexpr unsigned kSideProbeKeys = 32;
+/// A durable ring from `ring init` of release 0.3.0 answers every INFO with this error. The text
+/// behind it stands in for a kvferry listener that reports nothing.
+constexpr std::string_view kInfoRefusal = "-UNAVAIL kvferry: this pool no longer exists\r\n";
+constexpr std::string_view kEmptyInfo = "$21\r\n# Pools\r\n# Keyspace\r\n\r\n";
 /// A ring runs one batch of each connection at a time, so a second one keeps its leader busy while
 /// the followers apply the first.
 constexpr std::size_t kKvferryConnections = 2;
@@ -98,14 +98,17 @@ void Side::connect() {
       }
     }
   }
-  probe_commands();
+  traits_ = probe_traits(*this, info);
   if (is_kvferry_) {
-    check_ring_mode();
-    check_routes();
+    if (options_.needs_all_keys) {
+      refuse_partial_listener(*this);
+    }
     while (is_sound() && connections_.size() < kKvferryConnections) {
       connections_.push_back(open_connection(0));
     }
     find_databases();
+  } else if (const auto database = url().database) {
+    select(*database);
   }
 }
 
@@ -198,67 +201,8 @@ bool Side::have_slots_moved() {
   return have_moved;
 }
 
-/// The probes read a key, because kvferry itself knows commands that its servers lack.
-void Side::probe_commands() {
-  CommandBatch batch;
-  const unsigned keys = is_kvferry_ || nodes_.size() > 1 ? kSideProbeKeys : 1;
-  for (unsigned number = 0; number < keys; ++number) {
-    const std::string key = fmt::format("{}:kvferry:probe", number);
-    batch.add(key, {"PEXPIRETIME", key});
-    batch.add(key, {"HPEXPIRETIME", key, "FIELDS", "1", "field"});
-  }
-  exchange(batch);
-  const auto knows = [&](const std::string& reply) {
-    if (reply.empty() || (reply.starts_with('-') && !is_permanent_error(reply))) {
-      reject("a test read", reply);
-    }
-    return !is_unknown_command(reply);
-  };
-  has_expiry_times_ = true;
-  has_field_expiry_ = false;
-  for (std::size_t i = 0; i < batch.size(); i += 2) {
-    has_expiry_times_ &= knows(batch.answer(i).reply);
-    has_field_expiry_ |= knows(batch.answer(i + 1).reply);
-  }
-}
-
-/// A ring without convergence lists only one node's keys, so a copy would succeed with a part of
-/// them. Such a ring is the only listener that has consistency levels but refuses WAIT.
-void Side::check_ring_mode() {
-  if (!options_.needs_all_keys) {
-    return;
-  }
-  const std::string wait = call(0, {"WAIT", "0", "0"});
-  if (resp::integer_of(wait) || is_unknown_command(wait)) {
-    return;
-  }
-  // No level has this name, so the command changes nothing.
-  if (is_unknown_command(call(0, {"DYNO_CONFIG:CONN_CONSISTENCY", "none"}))) {
-    return;
-  }
-  if (wait.starts_with("-ERR") && is_permanent_error(wait)) {
-    fail(SideFailure::Permanent,
-         "it is a ring without convergence, which lists only one node's keys; set 'convergence: "
-         "on' first");
-  } else {
-    reject("WAIT 0 0", wait);
-  }
-}
-
-/// SCAN sees only one child of a warmup or levels route, and a read there fills a child. Only such
-/// a route refuses a blocking command in these words. The probe's id is invalid, so it never waits.
-void Side::check_routes() {
-  if (!options_.needs_all_keys) {
-    return;
-  }
-  const std::string reply = call(0, {"XREAD", "BLOCK", "1", "STREAMS", "kvferry:probe", "none"});
-  if (reply.empty()) {
-    reject("a test read", reply);
-  } else if (reply.starts_with("-ERR kvferry: warmup and levels routes")) {
-    fail(SideFailure::Permanent,
-         "it has a warmup or levels route, which lists only one child's keys; wait until the route "
-         "is removed, or give the address of a pool that has all keys");
-  }
+bool Side::is_spare(std::size_t node) const {
+  return !owners_.empty() && std::ranges::find(owners_, node) == owners_.end();
 }
 
 void Side::find_databases() {
@@ -325,7 +269,11 @@ std::string Side::call(std::size_t node, std::span<const std::string_view> words
   }
   KVF_CHECK(!awaits_replies_);
   resp::append_request(words, connections_[node].output());
-  return connections_[node].receive();
+  std::string reply = connections_[node].receive();
+  if (reply == kInfoRefusal && words.front() == "INFO") {
+    reply = kEmptyInfo;
+  }
+  return reply;
 }
 
 void Side::start(CommandBatch& batch) {
@@ -346,31 +294,22 @@ void Side::start(CommandBatch& batch) {
   }
 }
 
-std::size_t Side::finish(CommandBatch& batch, std::size_t bytes_max) {
+void Side::finish(CommandBatch& batch) {
   awaits_replies_ = false;
-  std::size_t bytes = 0;
   for (std::size_t i = 0; i < batch.size() && is_sound(); ++i) {
-    receive(batch.answer(i), bytes_max - std::min(bytes, bytes_max));
-    bytes += batch.answer(i).reply.size();
+    receive(batch.answer(i));
   }
   // The redirected commands run in their order, because later ones for a key build on earlier ones.
   for (std::size_t i = 0; i < batch.size() && !owners_.empty(); ++i) {
-    if (batch.answer(i).reply.starts_with('-')) {
-      follow_redirects(batch, i, bytes_max - std::min(bytes, bytes_max));
-      bytes += batch.answer(i).reply.size();
-    }
+    follow_redirects(batch, i);
   }
-  return bytes;
 }
 
-void Side::receive(CommandBatch::Answer& answer, std::size_t bytes_max) {
-  std::optional<std::string> reply =
-      connections_[answer.connection].receive_at_most(std::max(bytes_max, kUnskippedReplyBytes));
-  answer.is_skipped = !reply;
-  answer.reply = std::move(reply).value_or("");
+void Side::receive(CommandBatch::Answer& answer) {
+  answer.reply = connections_[answer.connection].receive_at_most(kRedisReplyBytesMax).value_or("");
 }
 
-void Side::follow_redirects(CommandBatch& batch, std::size_t index, std::size_t bytes_max) {
+void Side::follow_redirects(CommandBatch& batch, std::size_t index) {
   CommandBatch::Answer& answer = batch.answer(index);
   for (unsigned hops = 0; is_sound() && answer.reply.starts_with('-'); ++hops) {
     const backend::Redirect redirect = backend::parse_redirect(answer.reply);
@@ -395,7 +334,7 @@ void Side::follow_redirects(CommandBatch& batch, std::size_t index, std::size_t 
       reject("ASKING", reply);
     }
     connections_[answer.connection].output() += batch.command(index);
-    receive(answer, bytes_max);
+    receive(answer);
   }
 }
 

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "server/cli/copy/batch.h"
+#include "server/cli/copy/side_traits.h"
 #include "server/cli/redis_connection.h"
 
 namespace kvferry::cli {
@@ -32,6 +33,7 @@ struct SideOptions {
   RedisConnectionOptions connection{};
   /// If false, a node that has only a share of the keys counts as a server of its own.
   bool needs_all_keys = true;
+  bool is_source = false;
 };
 
 /// Whether `reply` is an error that the same command would get again.
@@ -55,12 +57,18 @@ class Side {
   /// Whether the side is a kvferry listener that serves a ring node's store without replication.
   bool bypasses_ring() const noexcept { return bypasses_ring_; }
   bool is_cluster_node() const noexcept { return is_cluster_node_; }
-  bool has_expiry_times() const noexcept { return has_expiry_times_; }  // PEXPIRETIME exists.
-  bool has_field_expiry() const noexcept { return has_field_expiry_; }
+  bool is_source() const noexcept { return options_.is_source; }
+  const SideTraits& traits() const noexcept { return traits_; }
+  /// The memory that replies may take on its servers before one of them evicts keys.
+  std::uint64_t free_bytes() const noexcept { return free_bytes_; }
+  void set_free_bytes(std::uint64_t bytes) noexcept { free_bytes_ = bytes; }
   /// Lists the databases of a kvferry listener, whose INFO does not count all its keys.
   const std::vector<std::uint16_t>& databases() const noexcept { return databases_; }
   std::size_t node_count() const noexcept { return nodes_.size(); }
   std::string node_name(std::size_t node) const { return host_and_port(nodes_[node].url); }
+  /// Whether the node is a primary of a cluster, but has no slot.
+  bool is_spare(std::size_t node) const;
+  const SocketOptions& socket_options() const noexcept { return options_.connection.socket; }
   /// Opens a further connection, which the caller owns.
   RedisConnection open_connection(std::size_t node) const;
 
@@ -76,12 +84,10 @@ class Side {
   std::string call(std::size_t node, std::span<const std::string_view> words);
   /// Sends the commands without waiting. Nothing else may be sent until finish().
   void start(CommandBatch& batch);
-  /// Receives the replies, and skips those that would take the batch above `bytes_max`. Returns the
-  /// size of the others.
-  std::size_t finish(CommandBatch& batch, std::size_t bytes_max = kRedisReplyBytesMax);
-  std::size_t exchange(CommandBatch& batch, std::size_t bytes_max = kRedisReplyBytesMax) {
+  void finish(CommandBatch& batch);
+  void exchange(CommandBatch& batch) {
     start(batch);
-    return finish(batch, bytes_max);
+    finish(batch);
   }
 
   void reject(std::string_view subject, std::string_view reply);
@@ -104,12 +110,9 @@ class Side {
 
   std::string reach_any_node();
   Layout read_layout();
-  void probe_commands();
-  void check_ring_mode();
-  void check_routes();
   void find_databases();
-  void follow_redirects(CommandBatch& batch, std::size_t index, std::size_t bytes_max);
-  void receive(CommandBatch::Answer& answer, std::size_t bytes_max);
+  void follow_redirects(CommandBatch& batch, std::size_t index);
+  void receive(CommandBatch::Answer& answer);
 
   SideOptions options_;
   std::vector<Address> nodes_;
@@ -117,13 +120,13 @@ class Side {
   std::vector<std::uint16_t> owners_;
   std::vector<Address> known_nodes_;  // They stand in for the URL's node if that is down.
   std::vector<std::uint16_t> databases_;
+  SideTraits traits_;
+  std::uint64_t free_bytes_ = UINT64_MAX;
   std::uint64_t generation_ = 0;
   std::uint16_t database_ = 0;
   bool is_kvferry_ = false;
   bool bypasses_ring_ = false;
   bool is_cluster_node_ = false;
-  bool has_expiry_times_ = false;
-  bool has_field_expiry_ = false;
   bool has_moved_slot_ = false;
   bool awaits_replies_ = false;
   SideFailure failure_ = SideFailure::None;

@@ -189,7 +189,7 @@ bool read_pending_entries(std::string_view reply, std::vector<PendingEntry>& pen
 }
 
 void append_stream_build(std::string& out, std::string_view key, const StreamPart& part,
-                         bool is_first, bool is_last) {
+                         bool is_first, bool is_last, bool has_counters) {
   using convergence::Decimal;
   if (is_first) {
     append_stream_groups(out, key, part);
@@ -207,6 +207,10 @@ void append_stream_build(std::string& out, std::string_view key, const StreamPar
   if (!is_last) {
     return;
   }
+  if (!has_counters) {
+    convergence::append_command(out, {"XSETID", key, part.last_id});
+    return;
+  }
   if (!is_first || !has_implied_counters(part)) {
     convergence::append_command(
         out, {"XSETID", key, part.last_id, "ENTRIESADDED", Decimal(part.entries_added).text(),
@@ -221,15 +225,16 @@ void append_stream_build(std::string& out, std::string_view key, const StreamPar
   }
 }
 
-std::uint64_t stream_digest(const StreamPart& part, bool is_first) {
+std::uint64_t stream_digest(const StreamPart& part, bool is_first, bool has_counters) {
   using convergence::Decimal;
+  const auto counter = [&](std::int64_t count) { return Decimal(has_counters ? count : 0); };
   std::uint64_t sum = 0;
   if (is_first) {
-    sum += hash_stream_words(
-        {"stream", part.last_id, part.deleted_id_max, Decimal(part.entries_added).text()});
+    sum += hash_stream_words({"stream", part.last_id, has_counters ? part.deleted_id_max : "",
+                              counter(part.entries_added).text()});
     for (const StreamGroup& group : part.groups) {
       sum += hash_stream_words(
-          {"group", group.name, group.last_id, Decimal(group.entries_read).text()});
+          {"group", group.name, group.last_id, counter(group.entries_read).text()});
       for (const std::string_view consumer : group.consumers) {
         sum += hash_stream_words({"consumer", group.name, consumer});
       }

@@ -59,11 +59,12 @@ bool read_stream_entries(std::string_view reply, std::vector<StreamEntry>& entri
 bool read_pending_entries(std::string_view reply, std::vector<PendingEntry>& pending);
 
 /// Appends the commands that add `part` to `key`, which must be absent before the first part.
+/// Without `has_counters`, they leave out the counters of entries, which Redis 7.0 added.
 void append_stream_build(std::string& out, std::string_view key, const StreamPart& part,
-                         bool is_first, bool is_last);
+                         bool is_first, bool is_last, bool has_counters = true);
 
 /// The digests of all parts add up to a sum that does not depend on where the parts end. It leaves
 /// out the times of deliveries and consumers, which no two servers share.
-std::uint64_t stream_digest(const StreamPart& part, bool is_first);
+std::uint64_t stream_digest(const StreamPart& part, bool is_first, bool has_counters = true);
 
 }  // namespace kvferry::cli

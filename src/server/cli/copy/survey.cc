@@ -8,6 +8,7 @@
 #include "core/protocol/resp/reply_cursor.h"
 #include "proxy/topology/reply_value.h"
 #include "ring/stores/redis_identity/redis_state_key.h"
+#include "server/cli/backup/transfer_text.h"
 
 namespace kvferry::cli {
 namespace {
@@ -108,6 +109,12 @@ ServerFacts read_server_facts(std::string_view info) {
     facts.writes = fmt::format("{} {} {} {}", changes, field("rdb_last_save_time"),
                                field("rdb_saves"), facts.evictions);
   }
+  const std::uint64_t limit = base::leading_number(field("maxmemory"));
+  if (limit != 0 && !facts.run.empty() && !facts.is_replica &&
+      field("maxmemory_policy") != "noeviction") {
+    const std::uint64_t allowed = limit + base::leading_number(field("mem_not_counted_for_evict"));
+    facts.free_bytes = allowed - std::min(allowed, base::leading_number(field("used_memory")));
+  }
   return facts;
 }
 
@@ -124,6 +131,15 @@ SurveyedServers survey_servers(Side& side) {
       side.fail(SideFailure::Temporary, "it is loading its data");
     }
     ServerFacts facts = read_server_facts(info);
+    facts.is_spare = side.is_spare(node);
+    if (facts.is_replica && side.is_cluster_node() && side.node_count() > 1) {
+      side.fail(SideFailure::Temporary, "the cluster has other primaries now");
+    }
+    if (side.is_source() && resp::info_field(info, "master_link_status") == "down") {
+      side.fail(SideFailure::Temporary,
+                "it is a replica without a link to its primary; if that is gone for good, promote "
+                "the replica with REPLICAOF NO ONE");
+    }
     if (facts.run.empty()) {
       // kvferry has no run id, but it cannot restart without closing the connection.
       facts.run = fmt::format("{} {}", side.node_name(node), side.generation());
@@ -154,6 +170,25 @@ Survey survey_side(Side& side) {
     }
   }
   return survey;
+}
+
+bool has_own_replica(const Survey& survey) {
+  return std::ranges::any_of(survey.servers, [](const auto& server) {
+    return server.second.is_replica && !server.second.is_backend;
+  });
+}
+
+std::string left_out_text(const Side& side, const Survey& survey) {
+  std::string text;
+  for (const auto& [name, facts] : survey.servers) {
+    for (const auto& [database, keys] : facts.keys) {
+      if (!facts.is_backend && side.url().database.value_or(database) != database) {
+        text += fmt::format("{} database {} with {}", text.empty() ? "" : ",", database,
+                            contents_text(keys, 0));
+      }
+    }
+  }
+  return text.empty() ? "" : "warning: the source's URL leaves out" + text;
 }
 
 bool knows_all_histories(Side& side, const Survey& survey) {
@@ -218,10 +253,15 @@ bool has_restarted(const SurveyedServers& before, const SurveyedServers& now) {
 /// have the keys of a server that has come back empty.
 bool has_lost_keys_in_restart(const Survey& before, const Survey& now) {
   std::uint64_t held = 0;
+  std::uint64_t total = total_of(before.keys);
   for (const auto& server : before.servers) {
-    held += still_runs(server, now.servers) ? 0 : total_of(server.second.keys);
+    const std::uint64_t keys = total_of(server.second.keys);
+    if (server.second.is_spare) {
+      total -= std::min(total, keys);
+    } else if (!still_runs(server, now.servers)) {
+      held += keys;
+    }
   }
-  const std::uint64_t total = total_of(before.keys);
   const std::uint64_t lost = total - std::min(total, total_of(now.keys));
   return held != 0 && lost > std::min(held, total) / 2;
 }

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -24,8 +25,13 @@ struct ServerFacts {
   std::string writes{};   // It changes with each write, but also with each snapshot.
   KeyCounts keys{};
   std::uint64_t evictions = 0;
+  /// The memory below `maxmemory`, if the server is a Redis server that evicts keys at that limit.
+  std::optional<std::uint64_t> free_bytes{};
   std::uint64_t blocked_clients = 0;
   bool is_replica = false;
+  /// The server is a cluster's primary without slots. Just after a failover that is the former
+  /// primary, whose keys its successor has too.
+  bool is_spare = false;
   /// The server is behind a kvferry process, where it may belong to the pool of another listener.
   bool is_backend = false;
 };
@@ -44,6 +50,12 @@ struct Survey {
 SurveyedServers survey_servers(Side& side);
 /// Leaves the same database selected.
 Survey survey_side(Side& side);
+
+/// Whether the side itself is a replica. One behind a pool does not count.
+bool has_own_replica(const Survey& survey);
+/// Returns a warning about the databases with keys that the side's URL leaves out, or an empty
+/// text.
+std::string left_out_text(const Side& side, const Survey& survey);
 
 /// Whether the survey has the history of every primary that may hold keys of the side.
 bool knows_all_histories(Side& side, const Survey& survey);

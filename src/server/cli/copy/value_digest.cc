@@ -61,7 +61,7 @@ bool have_same_expiry(convergence::Expiry source, convergence::Expiry target,
 
 }  // namespace
 
-void ValueDigest::add(const ValuePiece& piece) {
+void ValueDigest::add(const ValuePiece& piece, bool has_counters) {
   using convergence::Encoding;
   if (piece.is_first) {
     *this = {.expiry = piece.expiry,
@@ -70,8 +70,10 @@ void ValueDigest::add(const ValuePiece& piece) {
   if (piece.is_absent()) {
     return;
   }
+  is_exact = piece.is_first && piece.is_last && piece.encoding != Encoding::Dump;
   if (piece.stream != nullptr) {
-    sum += stream_digest(*piece.stream, piece.is_first);
+    is_exact = false;
+    sum += stream_digest(*piece.stream, piece.is_first, has_counters);
   } else if (piece.encoding == Encoding::Dump) {
     is_dump = true;
     const std::size_t footer = std::min(piece.bytes.size(), convergence::kDumpFooterBytes);

@@ -23,9 +23,12 @@ struct ValueDigest {
   convergence::Expiry expiry = convergence::kAbsent;
   std::int64_t first_expiry_ms = INT64_MAX;  // Of the key or of one of its fields.
   bool is_dump = false;
+  /// The value came in one piece, and tracking names each of its changes. Only a write can
+  /// therefore make the digest differ from an earlier one.
+  bool is_exact = true;
 
-  /// A first piece begins the digest again.
-  void add(const ValuePiece& piece);
+  /// A first piece begins the digest again. stream_digest() explains `has_counters`.
+  void add(const ValuePiece& piece, bool has_counters = true);
 };
 
 enum class Likeness : std::uint8_t {

@@ -9,25 +9,23 @@
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/stores/resp_text.h"
 #include "server/cli/backup/transfer_text.h"
+#include "server/cli/copy/eviction_guard.h"
 #include "server/cli/copy/large_value_reader.h"
 #include "server/cli/copy/value_reads.h"
 
 namespace kvferry::cli {
 namespace {
 
+/// One pipeline asks for the sizes of this many keys.
 constexpr std::size_t kReadWidthMax = 1024;
-/// Whole values have no bound on their size, so the server must buffer fewer of them.
-constexpr std::size_t kWholeReadWidthMax = 100;
-/// The replies of one pipeline may take this much memory.
-constexpr std::size_t kReadRoundBytesMax = std::size_t{4} << 20;
-/// A value below these limits is small.
-constexpr std::size_t kSmallStringBytes = std::size_t{64} << 10;
-constexpr std::size_t kSmallValueElements = 256;
+constexpr std::size_t kSmallValueBytes = std::size_t{256} << 10;
+/// A collection counts with this size if its server reports none.
+constexpr std::uint64_t kUnknownValueBytes = std::uint64_t{8} << 10;
 /// A key that keeps being replaced fails the side after this many reads.
 constexpr unsigned kReadAttemptsMax = 8;
 
 std::size_t small_count_of(convergence::Encoding encoding) {
-  return encoding == convergence::Encoding::String ? kSmallStringBytes : kSmallValueElements;
+  return encoding == convergence::Encoding::String ? kSmallValueBytes : kSmallValueElements;
 }
 
 bool is_whole_value(convergence::Encoding encoding, std::string_view reply) {
@@ -45,17 +43,28 @@ convergence::Expiry expiry_after(std::int64_t ttl_ms) {
 }  // namespace
 
 void ValueReader::read(std::span<const std::string> keys, const PieceSink& sink) {
+  const auto read_in_rounds = [&](std::span<Reading> readings, std::vector<std::size_t>& replaced) {
+    std::size_t first = 0;
+    std::uint64_t bytes = 0;
+    for (std::size_t i = 0; i < readings.size(); ++i) {
+      bytes += readings[i].is_small ? readings[i].size.bytes.value_or(kUnknownValueBytes) : 0;
+      if (bytes >= reply_goal_bytes(side_) || i + 1 == readings.size()) {
+        read_round(readings.subspan(first, i + 1 - first), sink, replaced);
+        first = i + 1;
+        bytes = 0;
+      }
+    }
+  };
+  flags_.check(keys);
   std::vector<std::size_t> unread(keys.size());
   std::iota(unread.begin(), unread.end(), 0);
   for (unsigned attempt = 0; attempt < kReadAttemptsMax && !unread.empty(); ++attempt) {
     std::vector<std::size_t> replaced;
     for (std::span<const std::size_t> rest = unread; !rest.empty() && side_.is_sound();) {
-      std::vector<Reading> readings(std::min(width_, rest.size()));
-      for (std::size_t i = 0; i < readings.size(); ++i) {
-        readings[i].piece = {.index = rest[i], .key = keys[rest[i]]};
-      }
+      std::vector<Reading> readings =
+          measure(keys, rest.first(std::min(kReadWidthMax, rest.size())));
       rest = rest.subspan(readings.size());
-      read_round(readings, sink, replaced);
+      read_in_rounds(readings, replaced);
     }
     unread = std::move(replaced);
   }
@@ -65,11 +74,32 @@ void ValueReader::read(std::span<const std::string> keys, const PieceSink& sink)
   }
 }
 
+std::vector<ValueReader::Reading> ValueReader::measure(std::span<const std::string> keys,
+                                                       std::span<const std::size_t> indexes) {
+  std::vector<std::string_view> names;
+  for (const std::size_t index : indexes) {
+    names.emplace_back(keys[index]);
+  }
+  const std::uint64_t small_max =
+      std::min<std::uint64_t>(kSmallValueBytes, reply_goal_bytes(side_));
+  std::vector<Reading> readings;
+  for (KeySize& size : measure_keys(side_, names)) {
+    const std::size_t index = indexes[readings.size()];
+    Reading& reading = readings.emplace_back();
+    reading.state = size.type == "none" ? Reading::State::Whole : Reading::State::Typed;
+    reading.piece = {
+        .index = index, .key = keys[index], .encoding = convergence::encoding_of_type(size.type)};
+    reading.is_small = size.bytes.value_or(0) < small_max;
+    reading.is_stream = size.type == "stream" && form_ == ValueForm::Pieces;
+    reading.size = std::move(size);
+  }
+  return readings;
+}
+
 void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink,
                              std::vector<std::size_t>& replaced) {
   CommandBatch contents;  // The pieces point into its replies.
-  read_types(readings);
-  read_contents(readings, contents, kReadRoundBytesMax);
+  read_contents(readings, contents);
   read_field_expiry(readings);
   for (Reading& reading : readings) {
     if (!side_.is_sound()) {
@@ -85,16 +115,15 @@ void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink,
 
 bool ValueReader::read_large(Reading& reading, const PieceSink& sink) {
   if (form_ == ValueForm::Pieces) {
-    LargeValueReader reader(side_, reading.piece, sink);
+    LargeValueReader reader(side_, reading.piece, reading.size, sink);
     return reading.is_stream ? reader.read_stream() : reader.read_value();
   }
+  const std::string_view key = reading.piece.key;
+  require_free_bytes(side_, key, measure_value(side_, key, reading.size.type).bytes);
   Reading alone{.piece = reading.piece};
   CommandBatch content;
-  read_contents({&alone, 1}, content, kRedisReplyBytesMax);
+  read_contents({&alone, 1}, content);
   read_field_expiry({&alone, 1});
-  if (alone.state == Reading::State::Large) {
-    side_.reject_key(alone.piece.key, "");
-  }
   if (alone.state != Reading::State::Whole || !side_.is_sound()) {
     return false;
   }
@@ -102,64 +131,47 @@ bool ValueReader::read_large(Reading& reading, const PieceSink& sink) {
   return true;
 }
 
-void ValueReader::read_types(std::span<Reading> readings) {
-  CommandBatch batch;
-  for (const Reading& reading : readings) {
-    batch.add(reading.piece.key, {"TYPE", reading.piece.key});
-  }
-  side_.exchange(batch);
-  for (std::size_t i = 0; i < readings.size(); ++i) {
-    Reading& reading = readings[i];
-    std::string_view type;
-    if (!resp::ReplyCursor(batch.answer(i).reply).text(type)) {
-      side_.reject_key(reading.piece.key, batch.answer(i).reply);
-    }
-    reading.state = type == "none" ? Reading::State::Whole : Reading::State::Typed;
-    reading.piece.encoding = convergence::encoding_of_type(type);
-    reading.is_stream = type == "stream" && form_ == ValueForm::Pieces;
-  }
-}
-
 /// The expiry time is read behind the content, where it also shows whether the key still existed.
-void ValueReader::read_contents(std::span<Reading> readings, CommandBatch& batch,
-                                std::size_t bytes_max) {
-  using convergence::append_command;
+void ValueReader::read_contents(std::span<Reading> readings, CommandBatch& batch) {
   std::vector<Reading*> asked;
   std::string commands;
   for (Reading& reading : readings) {
     if (reading.state != Reading::State::Typed) {
       continue;
     }
-    const ValuePiece& piece = reading.piece;
+    const std::string_view key = reading.piece.key;
     commands.clear();
-    if (reading.is_stream) {
-      append_command(commands, {"XINFO", "STREAM", piece.key, "FULL", "COUNT",
-                                convergence::Decimal(kSmallValueElements).text()});
-    } else if (form_ == ValueForm::Pieces) {
-      append_slice_read(commands, piece.key, piece.encoding, {}, small_count_of(piece.encoding));
-    } else if (piece.encoding == convergence::Encoding::String) {
-      append_command(commands, {"GET", piece.key});
-    } else {
-      convergence::append_value_read(commands, piece.key, piece.encoding);
+    if (reading.is_small) {
+      append_content_read(commands, reading);
     }
-    append_command(commands, {side_.has_expiry_times() ? "PEXPIRETIME" : "PTTL", piece.key});
-    batch.add_encoded(piece.key, commands);
+    convergence::append_command(commands,
+                                {side_.traits().is_redis_7 ? "PEXPIRETIME" : "PTTL", key});
+    batch.add_encoded(key, commands);
     asked.push_back(&reading);
   }
-  const std::size_t bytes = side_.exchange(batch, bytes_max);
-  bool has_skipped = false;
-  for (std::size_t i = 0; i < asked.size() && side_.is_sound(); ++i) {
-    has_skipped |= batch.answer(2 * i).is_skipped;
-    take_content(*asked[i], batch.answer(2 * i), batch.answer((2 * i) + 1).reply);
-  }
-  if (has_skipped || bytes > kReadRoundBytesMax / 2) {
-    width_ = std::max<std::size_t>(readings.size() / 2, 1);
-  } else if (readings.size() == width_ && bytes < kReadRoundBytesMax / 4) {
-    width_ = std::min(2 * width_, form_ == ValueForm::Whole ? kWholeReadWidthMax : kReadWidthMax);
+  side_.exchange(batch);
+  for (std::size_t i = 0, next = 0; i < asked.size() && side_.is_sound(); ++i) {
+    const std::string_view content =
+        asked[i]->is_small ? std::string_view(batch.answer(next++).reply) : "";
+    take_content(*asked[i], content, batch.answer(next++).reply);
   }
 }
 
-void ValueReader::take_content(Reading& reading, const CommandBatch::Answer& content,
+void ValueReader::append_content_read(std::string& out, const Reading& reading) const {
+  const ValuePiece& piece = reading.piece;
+  if (reading.is_stream) {
+    convergence::append_command(out, {"XINFO", "STREAM", piece.key, "FULL", "COUNT",
+                                      convergence::Decimal(kSmallValueElements).text()});
+  } else if (form_ == ValueForm::Pieces) {
+    append_slice_read(out, piece.key, piece.encoding, {}, small_count_of(piece.encoding));
+  } else if (piece.encoding == convergence::Encoding::String) {
+    convergence::append_command(out, {"GET", piece.key});
+  } else {
+    convergence::append_value_read(out, piece.key, piece.encoding);
+  }
+}
+
+void ValueReader::take_content(Reading& reading, std::string_view content,
                                std::string_view expiry) {
   using State = Reading::State;
   ValuePiece& piece = reading.piece;
@@ -168,22 +180,22 @@ void ValueReader::take_content(Reading& reading, const CommandBatch::Answer& con
     side_.reject_key(piece.key, expiry);
     return;
   }
-  piece.expiry = side_.has_expiry_times() ? *time : expiry_after(*time);
+  piece.expiry = side_.traits().is_redis_7 ? *time : expiry_after(*time);
   if (piece.is_absent()) {
     reading.state = State::Whole;
-  } else if (content.is_skipped) {
+  } else if (!reading.is_small) {
     reading.state = State::Large;
-  } else if (is_replaced_key(content.reply) || content.reply == convergence::kNullBulk) {
+  } else if (is_replaced_key(content) || content == convergence::kNullBulk) {
     reading.state = State::Replaced;
-  } else if (form_ == ValueForm::Whole && is_whole_value(piece.encoding, content.reply)) {
-    take_bytes(reading, resp::bulk_of(content.reply).value_or(content.reply));
-  } else if (reading.is_stream && read_stream_info(content.reply, reading.stream)) {
+  } else if (form_ == ValueForm::Whole && is_whole_value(piece.encoding, content)) {
+    take_bytes(reading, resp::bulk_of(content).value_or(content));
+  } else if (reading.is_stream && read_stream_info(content, reading.stream)) {
     reading.state = reading.stream.is_whole() ? State::Whole : State::Large;
     piece.stream = &reading.stream;
   } else if (const auto slice =
-                 read_slice(content.reply, piece.encoding, {}, small_count_of(piece.encoding));
+                 read_slice(content, piece.encoding, {}, small_count_of(piece.encoding));
              !slice || reading.is_stream || form_ == ValueForm::Whole) {
-    side_.reject_key(piece.key, content.reply);
+    side_.reject_key(piece.key, content);
   } else if (slice->next) {
     reading.state = State::Large;
   } else {
@@ -200,7 +212,7 @@ void ValueReader::take_bytes(Reading& reading, std::string_view bytes) const {
   if (!has_no_elements(piece.encoding, bytes)) {
     return;
   }
-  if (piece.encoding == convergence::Encoding::Hash && side_.has_field_expiry()) {
+  if (piece.encoding == convergence::Encoding::Hash && side_.traits().has_field_expiry) {
     piece.expiry = convergence::kAbsent;
   } else {
     reading.state = Reading::State::Replaced;
@@ -209,7 +221,7 @@ void ValueReader::take_bytes(Reading& reading, std::string_view bytes) const {
 
 void ValueReader::read_field_expiry(std::span<Reading> readings) {
   using convergence::Encoding;
-  if (!side_.has_field_expiry()) {
+  if (!side_.traits().has_field_expiry) {
     return;
   }
   CommandBatch batch;

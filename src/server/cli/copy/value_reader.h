@@ -1,9 +1,9 @@
 // ValueReader: reads the values and expiry times of keys, in a form that depends neither on the
 // server's version nor on its encodings. It sends no write.
 //
-// Small values are read together, in one pipeline for the types and one for the content. With
-// ValueForm::Pieces every read asks for a bounded part, and a value that does not end there goes to
-// the LargeValueReader.
+// A server buffers all replies to a pipeline, so the reader first asks for the sizes of the keys.
+// It then reads as many small values together as reply_goal_bytes() allows. With ValueForm::Pieces
+// a value that is large, or does not end within one read, goes to the LargeValueReader.
 //
 // Errors:  After the side has failed, the sink receives nothing more. A failed read therefore never
 //          looks like an absent key.
@@ -16,6 +16,8 @@
 #include <string>
 #include <vector>
 
+#include "server/cli/copy/flag_probe.h"
+#include "server/cli/copy/key_sizes.h"
 #include "server/cli/copy/side.h"
 #include "server/cli/copy/value_piece.h"
 
@@ -37,8 +39,6 @@ class ValueReader {
   void read(std::span<const std::string> keys, const PieceSink& sink);
 
  private:
-  static constexpr std::size_t kWidthMin = 16;
-
   struct Reading {
     enum class State : std::uint8_t {
       Typed,     // The type is known.
@@ -49,19 +49,24 @@ class ValueReader {
 
     State state = State::Typed;
     ValuePiece piece{};
+    KeySize size{};
+    bool is_small = true;  // The content is read together with the expiry time.
     bool is_stream = false;
     StreamPart stream{};
     std::string fields{};  // The bytes of a hash with expiring fields.
   };
 
+  /// Returns the Readings of the keys with these indexes.
+  std::vector<Reading> measure(std::span<const std::string> keys,
+                               std::span<const std::size_t> indexes);
   /// Appends the indexes of the keys that must be read again to `replaced`.
   void read_round(std::span<Reading> readings, const PieceSink& sink,
                   std::vector<std::size_t>& replaced);
-  void read_types(std::span<Reading> readings);
   /// Returns false if the key was replaced meanwhile, or if the side has failed.
   bool read_large(Reading& reading, const PieceSink& sink);
-  void read_contents(std::span<Reading> readings, CommandBatch& batch, std::size_t bytes_max);
-  void take_content(Reading& reading, const CommandBatch::Answer& content, std::string_view expiry);
+  void read_contents(std::span<Reading> readings, CommandBatch& batch);
+  void append_content_read(std::string& out, const Reading& reading) const;
+  void take_content(Reading& reading, std::string_view content, std::string_view expiry);
   void take_bytes(Reading& reading, std::string_view bytes) const;
   void read_field_expiry(std::span<Reading> readings);
   void take_field_expiry(Reading& reading, std::string_view reply);
@@ -69,9 +74,7 @@ class ValueReader {
 
   Side& side_;
   ValueForm form_;
-  /// The keys of one pipeline. It follows the size of the values, because a server buffers all
-  /// replies of a pipeline.
-  std::size_t width_ = kWidthMin;
+  FlagProbe flags_{side_};
 };
 
 }  // namespace kvferry::cli

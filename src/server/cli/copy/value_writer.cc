@@ -12,9 +12,8 @@ namespace {
 constexpr std::size_t kWriteBatchBytes = std::size_t{512} << 10;
 constexpr std::size_t kWriteBatchCommands = 4096;
 
-}  // namespace
-
-void append_piece_write(std::string& out, const ValuePiece& piece) {
+/// The first piece replaces the key.
+void append_piece_write(std::string& out, const ValuePiece& piece, const SideTraits& traits) {
   using convergence::append_command;
   const bool expires = piece.expiry != convergence::kPersistent;
   if (piece.is_absent()) {
@@ -22,7 +21,7 @@ void append_piece_write(std::string& out, const ValuePiece& piece) {
     return;
   }
   if (piece.stream == nullptr && piece.encoding == convergence::Encoding::String) {
-    if (piece.is_first && piece.is_last && expires) {
+    if (piece.is_first && piece.is_last && expires && traits.is_redis_7) {
       const convergence::Decimal time(std::max<convergence::Expiry>(piece.expiry, 1));
       append_command(out, {"SET", piece.key, piece.bytes, "PXAT", time.text()});
       return;
@@ -33,7 +32,8 @@ void append_piece_write(std::string& out, const ValuePiece& piece) {
       append_command(out, {"UNLINK", piece.key});
     }
     if (piece.stream != nullptr) {
-      append_stream_build(out, piece.key, *piece.stream, piece.is_first, piece.is_last);
+      append_stream_build(out, piece.key, *piece.stream, piece.is_first, piece.is_last,
+                          traits.is_redis_7);
     } else {
       convergence::append_value_build(out, piece.key,
                                       {.encoding = static_cast<std::uint8_t>(piece.encoding),
@@ -46,9 +46,11 @@ void append_piece_write(std::string& out, const ValuePiece& piece) {
   }
 }
 
+}  // namespace
+
 void ValueWriter::write(const ValuePiece& piece) {
   commands_.clear();
-  append_piece_write(commands_, piece);
+  append_piece_write(commands_, piece, side_.traits());
   open_.add_encoded(piece.key, commands_);
   if (open_.bytes() >= kWriteBatchBytes || open_.size() >= kWriteBatchCommands) {
     flush();
@@ -75,6 +77,9 @@ void ValueWriter::await_sent() {
     if (reply.empty() || convergence::is_redis_error(reply)) {
       side_.reject_key(sent_.key(i), reply);
     }
+  }
+  if (sent_.size() != 0) {
+    last_write_ = std::chrono::steady_clock::now();
   }
   sent_ = {};
 }

@@ -6,16 +6,15 @@
 // Threads: one.
 #pragma once
 
+#include <chrono>
 #include <string>
 #include <string_view>
 
+#include "core/base/clock.h"
 #include "server/cli/copy/side.h"
 #include "server/cli/copy/value_piece.h"
 
 namespace kvferry::cli {
-
-/// Appends the commands for one piece. The first piece replaces the key.
-void append_piece_write(std::string& out, const ValuePiece& piece);
 
 class ValueWriter {
  public:
@@ -26,6 +25,8 @@ class ValueWriter {
   /// Sends the rest, and waits for all replies. It must precede any other use of the side,
   /// including connect().
   void drain();
+  /// When the side last answered a write, or else when the writer was made.
+  base::SteadyTime last_write() const noexcept { return last_write_; }
 
  private:
   void flush();
@@ -35,6 +36,7 @@ class ValueWriter {
   CommandBatch open_;
   CommandBatch sent_;
   std::string commands_;
+  base::SteadyTime last_write_ = std::chrono::steady_clock::now();
 };
 
 }  // namespace kvferry::cli

@@ -1,0 +1,39 @@
+// EvictionGuard: keeps the reads of a copy or a restore from making its source evict keys.
+//
+// Redis counts the replies that it buffers against `maxmemory`. The guard therefore tells the side
+// how much memory is free, which bounds each request, and fails the side if a server evicts keys
+// after all. A cache that was full and evicting from the start is exempt from that failure, because
+// its own writers cause evictions all the time.
+//
+// Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "server/cli/copy/side.h"
+#include "server/cli/copy/survey.h"
+
+namespace kvferry::cli {
+
+class EvictionGuard {
+ public:
+  /// Takes each survey of the source, beginning with one before the first read.
+  void check(Side& source, const SurveyedServers& servers);
+
+  bool has_seen_evictions() const noexcept { return has_seen_evictions_; }
+  /// Returns a warning if a server is exempt, and otherwise an empty text.
+  std::string warning() const;
+
+ private:
+  /// The count of evicted keys at the first survey, by run id. An exempt server has none.
+  std::map<std::string, std::optional<std::uint64_t>> first_evictions_;
+  bool has_seen_evictions_ = false;
+};
+
+/// Fails the side unless it can buffer a reply of `bytes` for `key`.
+void require_free_bytes(Side& side, std::string_view key, std::uint64_t bytes);
+
+}  // namespace kvferry::cli
