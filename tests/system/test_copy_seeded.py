@@ -35,7 +35,7 @@ class Source:
         self.entry = self.primary = sides.server("--repl-diskless-sync-delay", 0)
 
     def add_replica(self, sides):
-        """It starts from a snapshot, because the replication of Redis 7.0 drops a counter of a stream's groups."""
+        """It starts from a snapshot, which has the counters that without_read_counters() describes."""
         self.entry = sides.server("--replicaof", "127.0.0.1", self.primary.port)
         self.write([("SET", "last", 1)])
         wait_for(lambda: b"link_status:up" in send(self.entry, ("INFO",))[0], PATIENCE_SECONDS, "the replica is connected")
@@ -67,6 +67,14 @@ class Source:
 
 def figure(server, name: bytes) -> int:
     return int(re.search(rb"\n%s:(\d+)" % name, send(server, ("INFO",))[0])[1])
+
+
+def without_read_counters(keys: dict) -> dict:
+    """The replication of Redis 7.0 drops this counter of a stream's groups, so a failover of the source changes it."""
+    def strip(stream):
+        return *stream[:-1], {name: (group[0], *group[2:]) for name, group in stream[-1].items()}
+
+    return {key: (kind, expiry, strip(value) if kind == b"stream" else value) for key, (kind, expiry, value) in keys.items()}
 
 
 def inject(fault: str, source: Source, target) -> float:
@@ -120,8 +128,8 @@ def test_the_three_rules_hold(tmp_path, io, seed):
             for server in source.servers():
                 send(server, ("CONFIG", "SET", "maxmemory", 0))  # The test's own reader takes each value whole.
                 assert figure(server, b"evicted_keys") == 0
-            expected = contents(control)
-            assert_same(expected, contents(*source.primaries()))
+            expected = contents(*source.primaries())
+            assert_same(without_read_counters(contents(control)), without_read_counters(expected))
             has_gap = "trying again" in copying.output()
             if writer == "on the target" and not has_gap:
                 assert status == 4 and send(target, ("GET", "foreign")) == [b"1"]
