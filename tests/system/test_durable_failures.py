@@ -308,10 +308,36 @@ def test_a_power_failure_loses_only_the_last_unsynchronised_writes(start, tmp_pa
     server.wait_log("the end of its log is incomplete")
 
 
+def zero_last_record(log: Path):
+    """Leaves what looks like unused space. A record begins with a checksum and its size, of eight bytes each."""
+    data, starts = log.read_bytes(), [0]
+    while size := int.from_bytes(data[starts[-1] + 8:starts[-1] + 16], "big"):
+        starts.append(starts[-1] + 16 + size)
+    log.write_bytes(data[:starts[-2]].ljust(len(data), b"\0"))
+
+
+@pytest.mark.parametrize("is_torn", [False, True])
+def test_a_start_tells_the_unused_end_of_the_log_from_a_torn_one(start, tmp_path, is_torn):
+    server = start()
+    with connect(server) as client:
+        assert [client.value("SET", key, "v") for key in range(3)] == [b"OK"] * 3
+    server.process.kill()
+    log = max((tmp_path / "data/data").glob("*.log"))
+    data = log.read_bytes()
+    assert data.endswith(bytes(100_000)), "the log is filled ahead"
+    log.write_bytes(data[:-5000] + b"x" * is_torn + data[-5000 + is_torn:])
+    server = start()
+    with connect(server) as client:
+        assert client.value("DBSIZE") == 3
+    assert ("the end of its log is incomplete" in server.log()) == is_torn
+
+
 @pytest.mark.parametrize("damage, message", [
     (lambda log: flip_bit(log, b"second"), "has lost acknowledged writes"),
-    (lambda log: os.truncate(log, log.stat().st_size - 5), "has lost acknowledged writes"),
-    (lambda log: shutil.rmtree(log.parent), "restore the directory from a backup")], ids=["flipped", "truncated", "deleted"])
+    (lambda log: os.truncate(log, log.read_bytes().index(b"third")), "has lost acknowledged writes"),
+    (zero_last_record, "has lost acknowledged writes"),
+    (lambda log: shutil.rmtree(log.parent), "restore the directory from a backup")],
+    ids=["flipped", "truncated", "zeroed", "deleted"])
 def test_a_damaged_log_fails_the_start(start, tmp_path, damage, message):
     server = start()
     with connect(server) as client:

@@ -180,6 +180,9 @@ base::Result<void> Engine::write(const Batch& batch, bool calls_fsync) {
     step = journal_.append(sequence_ + 1, batch.changes());
   }
   if (step) {
+    if (calls_fsync) {
+      journal_.fill_ahead(sizeof(RecordHead) + batch.changes().size());
+    }
     if (calls_fsync && batch.changes().size() >= kOverlappedBatchBytesMin) {
       journal_.start_sync();
     }
@@ -203,12 +206,14 @@ base::Result<void> Engine::freeze() {
   if (auto flushed = await_flush(frozen_sequence_); !flushed || sequence_ == frozen_sequence_) {
     return flushed;
   }
+  if (auto ended = remember(journal_.end_file()); !ended) {
+    return ended;
+  }
   Batch position;
   position.put(kFlushedSequenceKey, std::to_string(sequence_));
   active_->add(sequence_, position.changes());
   active_->freeze();
   active_ = std::make_shared<WriteBuffer>();
-  journal_.end_file();
   publish([this](Layers& layers) {
     layers.frozen = std::exchange(layers.active, active_);
     frozen_sequence_ = sequence_;

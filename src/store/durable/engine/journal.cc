@@ -22,6 +22,10 @@ namespace {
 
 constexpr std::string_view kJournalPrefix = "journal-";
 constexpr mode_t kJournalMode = 0600;
+/// A file has at most this many unused bytes.
+constexpr std::size_t kJournalFillBytes = std::size_t{256} << 10;
+/// For a larger record, writing its space twice costs more than the metadata.
+constexpr std::size_t kFilledRecordBytesMax = std::size_t{32} << 10;
 
 /// The text has the form of RocksDB's errors, so that the engine's users need to know only one.
 base::Error journal_error(std::string_view action, const std::string& path, int number = errno) {
@@ -60,7 +64,7 @@ class RecordReader {
       }
       const auto changes = take_record(rest_, sequence + 1);
       if (!changes) {
-        return false;
+        return is_unused();
       }
       ++sequence;
       visit(*changes);
@@ -69,6 +73,16 @@ class RecordReader {
   }
 
  private:
+  base::Result<bool> is_unused() {
+    if (rest_.size() + unread_ > kJournalFillBytes) {
+      return false;
+    }
+    if (const int number = fill(rest_.size() + unread_); number != 0) {
+      return journal_error("read", path_, number);
+    }
+    return rest_.find_first_not_of('\0') == std::string_view::npos;
+  }
+
   /// Makes `rest_` hold `bytes`, if the file has so many. Returns 0 or an error number.
   int fill(std::uint64_t bytes) {
     constexpr std::uint64_t kReadAheadBytes = std::uint64_t{1} << 20;
@@ -167,7 +181,6 @@ base::Result<void> Journal::append(std::uint64_t sequence, std::string_view chan
     }
     is_name_synced_ = false;
   }
-  is_synced_ = false;
   RecordHead head = record_head(sequence, changes);
   const std::size_t size = head.size() + changes.size();
   for (std::size_t at = 0; at < size;) {
@@ -181,7 +194,21 @@ base::Result<void> Journal::append(std::uint64_t sequence, std::string_view chan
     }
     at += static_cast<std::size_t>(count);
   }
+  used_bytes_ += size;
   return {};
+}
+
+/// It waits for two synchronised records in a row, so that a relaxed policy writes no zeros.
+void Journal::fill_ahead(std::size_t record_bytes) noexcept {
+  static std::array<char, kJournalFillBytes>
+      zeros{};  // If it were const, the binary would hold it.
+  const bool follows_sync = synced_bytes_ != 0 && synced_bytes_ + record_bytes == used_bytes_;
+  if (used_bytes_ >= filled_bytes_ && follows_sync && record_bytes <= kFilledRecordBytesMax) {
+    // A full disk may still have room for the records, so an error is left to them.
+    [[maybe_unused]] const ssize_t count =
+        ::pwrite(file_.get(), zeros.data(), zeros.size(), static_cast<off_t>(used_bytes_));
+    filled_bytes_ = used_bytes_ + zeros.size();
+  }
 }
 
 void Journal::start_sync() const noexcept {
@@ -195,17 +222,25 @@ base::Result<void> Journal::sync() {
       return synced;
     }
   }
-  if (!std::exchange(is_synced_, true) && ::fdatasync(file_.get()) != 0) {
+  if (std::exchange(synced_bytes_, used_bytes_) != used_bytes_ && ::fdatasync(file_.get()) != 0) {
     return journal_error("synchronise", path_);
   }
   return std::exchange(is_name_synced_, true) ? base::Result<void>()
                                               : sync_unless_removed(directory_);
 }
 
-void Journal::end_file() {
+/// Only the newest file keeps unused space. Release 0.4.0 takes that for the trace of a power
+/// failure, and would drop all later files.
+base::Result<void> Journal::end_file() {
+  const bool has_unused = filled_bytes_ > used_bytes_;
+  if (has_unused && ::ftruncate(file_.get(), static_cast<off_t>(used_bytes_)) != 0) {
+    return journal_error("shorten", path_);
+  }
   // Close the file, because an open descriptor would keep its space in use after its removal.
-  unsynced_path_ = std::exchange(is_synced_, true) ? "" : path_;
+  unsynced_path_ = has_unused || synced_bytes_ != used_bytes_ ? path_ : "";
   file_ = net::Fd();
+  used_bytes_ = synced_bytes_ = filled_bytes_ = 0;
+  return {};
 }
 
 }  // namespace kvferry::durable

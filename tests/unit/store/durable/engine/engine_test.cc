@@ -124,6 +124,24 @@ TEST_F(EngineTest, ARemovedRangeGoesFromTheTablesAndTheBuffer) {
   EXPECT_EQ(pairs_of(*engine), (Pairs{{"c", "kept"}}));
 }
 
+TEST(JournalTest, OnlyTheNewestFileKeepsUnusedSpace) {
+  const test::TempFolder folder;
+  Journal journal(folder.path());
+  const Batch batch = batch_of("k", "v");
+  const std::size_t bytes = sizeof(RecordHead) + batch.changes().size();
+  for (std::uint64_t sequence = 1; sequence <= 6; ++sequence) {
+    ASSERT_TRUE(sequence != 4 || journal.end_file());
+    ASSERT_TRUE(journal.append(sequence, batch.changes()));
+    journal.fill_ahead(bytes);
+    ASSERT_TRUE(journal.sync());
+  }
+  EXPECT_EQ(fs::file_size(folder.file("journal-0000000000000001.log")), 3 * bytes);
+  EXPECT_GT(fs::file_size(folder.file("journal-0000000000000004.log")), 3 * bytes);
+  int count = 0;
+  EXPECT_TRUE(journal.replay(0, [&](std::string_view /*changes*/) { ++count; }).value());
+  EXPECT_EQ(count, 6);
+}
+
 TEST_F(EngineTest, WhatACrashLeavesOfAFinishedFlushChangesNothing) {
   put("k", "old");
   fs::copy_file(first_file, folder.file("copy"));
@@ -146,7 +164,7 @@ TEST_F(EngineTest, TheRecordsBehindAGapNeverReturn) {
   Journal journal(folder.path());
   for (const std::uint64_t sequence : {1U, 2U, 4U}) {
     ASSERT_TRUE(journal.append(sequence, batch_of("k", std::to_string(sequence)).changes()));
-    journal.end_file();
+    ASSERT_TRUE(journal.end_file());
   }
   EXPECT_FALSE(open(Engine::Mode::Strict));
   ASSERT_TRUE(open());
