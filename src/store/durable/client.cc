@@ -42,7 +42,7 @@ void Client::submit_read(std::unique_ptr<Job> job) {
   finish_soon(std::move(job));
 }
 
-ReadResult Client::read_now(ReadJob& job) {
+ReadResult Client::read_now(Job& job) {
   Shared& shared = *database_->shared_;
   // Prefer the executor's cache, which is larger and faster than the engine's.
   if (const std::unique_lock lock(shared.mutex, std::try_to_lock);
@@ -57,6 +57,14 @@ ReadResult Client::read_now(ReadJob& job) {
   }
   was_reader_used_ = true;
   return reader_->run(job, Reach::Memory);
+}
+
+void Client::prefetch(std::span<const std::string_view> keys) {
+  Shared& shared = *database_->shared_;
+  if (const std::unique_lock lock(shared.mutex, std::try_to_lock);
+      lock && shared.sleeping_executor != nullptr) {
+    shared.sleeping_executor->prefetch(keys);
+  }
 }
 
 void Client::submit_beside(Path path, const std::shared_ptr<Strand>& strand,

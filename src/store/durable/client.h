@@ -8,6 +8,8 @@
 
 #include <cstddef>
 #include <memory>
+#include <span>
+#include <string_view>
 #include <vector>
 
 #include "core/net/loop.h"
@@ -37,8 +39,10 @@ class Client {
 
   // These let a ReadJob overtake the outstanding jobs.
 
-  /// Runs `job` within this call if its data is in memory. Pass it to finish_soon() if it is Done.
-  ReadResult read_now(ReadJob& job);
+  /// Runs `job` within this call if its data is in memory. It does not finish the job.
+  ReadResult read_now(Job& job);
+  /// Prepares read_now() for these keys of database 0.
+  void prefetch(std::span<const std::string_view> keys);
   /// The job finishes after this call returns, and before any job that is submitted later.
   void finish_soon(std::unique_ptr<Job> job);
   /// Runs `job` on a thread of `path`, which must not be Path::Executor.

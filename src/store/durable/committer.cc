@@ -67,9 +67,7 @@ Committer::~Committer() {
 }
 
 void Committer::start(Commit commit) {
-  KVF_CHECK(is_idle_);
-  is_idle_ = false;
-  commit_ = std::move(commit);
+  keep(std::move(commit));
   {
     const std::lock_guard lock(mutex_);
     has_commit_ = true;
@@ -77,11 +75,10 @@ void Committer::start(Commit commit) {
   wakes_.notify_one();
 }
 
-void Committer::write_now(Commit commit) {
+void Committer::keep(Commit commit) {
   KVF_CHECK(is_idle_);
   is_idle_ = false;
   commit_ = std::move(commit);
-  write();
 }
 
 Commit Committer::take() {

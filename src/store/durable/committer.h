@@ -54,14 +54,14 @@ class Committer {
   bool is_done() const noexcept { return is_done_.load(std::memory_order_acquire); }
   /// REQUIRES: is_idle(). `commit.engine` must stay valid until is_done().
   void start(Commit commit);
-  /// Works like start(), but writes on the calling thread, so is_done() holds when it returns.
-  void write_now(Commit commit);
+  /// Together these work like start(), but on the calling thread, so is_done() holds afterwards.
+  void keep(Commit commit);
+  void write();
   /// Returns the commit, whose `error` is set if it failed. REQUIRES: is_done().
   Commit take();
 
  private:
   void run();
-  void write();
 
   const Directory& directory_;
   Shared& shared_;

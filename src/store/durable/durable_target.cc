@@ -77,8 +77,10 @@ class DurableTarget::Core final : private call::BodySink {
   local::StoreHub* hub() const noexcept { return context_.hub; }
 
   void send(call::Call& call, const memcache::Request& request) {
-    Exchange exchange{
-        .call = &call, .path = path_for(request), .reply_bytes_max = reply_bytes_max()};
+    Exchange exchange{.call = &call,
+                      .path = path_for(request),
+                      .request = spare_request({}),
+                      .reply_bytes_max = reply_bytes_max()};
     const bool has_value = memcache::has_value(request.command);
     if (has_value && request.value_bytes > database()->item_bytes_max()) {
       refuse_as_too_large(exchange, request.value_bytes);
@@ -140,6 +142,8 @@ class DurableTarget::Core final : private call::BodySink {
     submit(std::move(exchange));
   }
 
+  void prefetch(std::span<const std::string_view> keys) { client_.prefetch(keys); }
+
   void trim() {
     client_.trim();
     last_lane_ = nullptr;
@@ -177,13 +181,17 @@ class DurableTarget::Core final : private call::BodySink {
                       : std::min(local::kStoreReplyBytesMax, limit / 4);
   }
 
+  std::string spare_request(std::string_view bytes) {
+    return std::move(context_.spare_request.assign(bytes));
+  }
+
   Exchange redis_exchange(call::Call& call, Exchange::Kind kind, resp::Version version,
-                          std::uint32_t database, std::string_view bytes) const {
+                          std::uint32_t database, std::string_view bytes) {
     return {.call = &call,
             .kind = kind,
             .version = version,
             .database = database,
-            .request = std::string(bytes),
+            .request = spare_request(bytes),
             .reply_bytes_max = reply_bytes_max()};
   }
 
@@ -329,6 +337,10 @@ const std::shared_ptr<Database>& DurableTarget::database() const noexcept {
 
 void DurableTarget::trim() {
   core_->trim();
+}
+
+void DurableTarget::prefetch(std::span<const std::string_view> keys) {
+  core_->prefetch(keys);
 }
 
 void DurableTarget::shut() {

@@ -1,6 +1,6 @@
 // DurableTarget: a durable database as the target of one worker's memcached and Redis requests.
 //
-// Writes are answered after their commit, and no call within send() unless it is refused. Its
+// Writes are answered after their commit. A read of cached data may be answered within send(). Its
 // publish/subscribe channels are those of the embedded store.
 //
 // A call is one request in flight. A pin keeps the state of one Redis client, such as its WATCH.
@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 
 #include "core/base/memory_budget.h"
@@ -42,6 +43,8 @@ class DurableTarget final : public call::Target {
   const std::shared_ptr<Database>& database() const noexcept;
   /// Gives spare memory back. Call it about once a second.
   void trim();
+  /// Announces the keys of the next requests.
+  void prefetch(std::span<const std::string_view> keys);
   /// Answers all outstanding calls as failed.
   void shut();
   /// Returns whether no request is outstanding.

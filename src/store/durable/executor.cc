@@ -4,6 +4,7 @@
 #include <chrono>
 #include <iterator>
 #include <span>
+#include <thread>
 #include <utility>
 
 namespace kvferry::durable {
@@ -16,8 +17,12 @@ constexpr std::string_view kJobTooLargeError =
 /// A group takes no further job beyond either limit, so a slow disk makes clients wait.
 constexpr std::size_t kGroupJobsMax = 8192;
 constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
-/// A replica's group below this size runs too briefly to gain from running beside a commit.
+/// A group below this size runs too briefly to gain from running beside a commit.
 constexpr std::size_t kDirectCommitBytesMax = std::size_t{32} << 10;
+/// After a synchronised group of this many jobs, their clients will soon send more. The executor
+/// waits for those as long as the commit took, up to a limit, so that they share the next fsync.
+constexpr std::size_t kGatheringJobsMin = 8;
+constexpr base::Micros kGatheringTimeMax{200};
 /// The executor reads the clock again after this many jobs.
 constexpr std::size_t kJobsPerClockReading = 16;
 
@@ -140,6 +145,13 @@ ReadResult Executor::try_read(Job& job) {
       overlay_.uncommitted_finds() == uncommitted_finds && (is_idle() || !effect.has_counted_items);
   return effect.fault == Fault::None && !effect.needs_fsync && is_committed ? ReadResult::Done
                                                                             : ReadResult::Declined;
+}
+
+void Executor::prefetch(std::span<const std::string_view> keys) {
+  for (const std::string_view key : keys) {
+    workspace_.prefetch_item(key);
+  }
+  overlay_.load_announced();
 }
 
 bool Executor::can_run_jobs() const {
@@ -432,14 +444,31 @@ void Executor::start_commit() {
   commit.jobs.swap(group_);
   group_.reserve(commit.jobs.size());
   upkeep_.account().begin_commit();
-  // All jobs of a replica come from one client, so its reads wait for an uncommitted job anyway.
-  // The executor then writes a small group itself, which saves two thread switches.
   const bool is_small = has_writes && commit.batch->changes().size() < kDirectCommitBytesMax;
-  if (shared_.options.is_replica && is_small && !commit.jobs.empty() && waiting_.empty()) {
-    committer_.write_now(std::move(commit));
+  if (is_small && !commit.jobs.empty() && waiting_.empty()) {
+    commit_directly(std::move(commit));
   } else {
     committer_.start(std::move(commit));
   }
+}
+
+/// This saves two thread switches. The executor counts as asleep meanwhile, so that reads can use
+/// its cache as they do beside the committer.
+void Executor::commit_directly(Commit commit) {
+  const bool gathers = commit.calls_fsync && commit.jobs.size() >= kGatheringJobsMin;
+  const base::SteadyTime begin = std::chrono::steady_clock::now();
+  committer_.keep(std::move(commit));
+  const auto set_sleeper = [this](Executor* sleeper) {
+    const std::lock_guard lock(shared_.mutex);
+    shared_.sleeping_executor = sleeper;
+  };
+  set_sleeper(this);
+  committer_.write();
+  if (gathers) {
+    const auto taken = std::chrono::ceil<base::Micros>(std::chrono::steady_clock::now() - begin);
+    std::this_thread::sleep_for(std::min(taken, kGatheringTimeMax));
+  }
+  set_sleeper(nullptr);
 }
 
 void Executor::settle_commit() {

@@ -9,14 +9,16 @@
 //
 // A job is an atomic piece of work, and the engine is the ordered map on disk.
 //
-// Threads: the database's, from construction to destruction, except for try_read().
+// Threads: the database's, from construction to destruction, except for try_read() and prefetch().
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/clock.h"
@@ -48,6 +50,8 @@ class Executor {
   bool is_idle() const { return committer_.is_idle() && !group_has_writes_ && waiting_.empty(); }
   /// Runs a job on the cache. It declines one that writes or has seen uncommitted changes.
   ReadResult try_read(Job& job);
+  /// Begins to load the cached items of these keys of database 0 into the CPU cache.
+  void prefetch(std::span<const std::string_view> keys);
 
  private:
   void wait_for_work();
@@ -65,6 +69,7 @@ class Executor {
 
   void use_idle_committer();
   void start_commit();
+  void commit_directly(Commit commit);
   std::vector<KeyRange> take_dead_epochs();
   void settle_commit();
   void undo_groups(const base::Error& error, std::vector<QueuedJob> failed_jobs);

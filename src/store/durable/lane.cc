@@ -63,6 +63,26 @@ void run_publications(Exchange& exchange, local::StoreHub& hub) {
   exchange.reply.swap(merged);
 }
 
+class BorrowedRead final : public Job {
+ public:
+  explicit BorrowedRead(Exchange& exchange) : exchange_(exchange) {}
+
+  void run(Transaction& transaction) override {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-static-cast-downcast): jobs get no other kind
+    run_exchange(exchange_, static_cast<Workspace&>(transaction));
+  }
+  void finish(const JobOutcome& /*outcome*/) override {}
+
+ private:
+  Exchange& exchange_;
+};
+
+void keep_if_small(std::string& buffer, std::string& spare) {
+  if (buffer.capacity() <= 2 * kCountedReplyBytesMin) {
+    spare.swap(buffer);
+  }
+}
+
 }  // namespace
 
 struct Lane::Window {
@@ -140,9 +160,14 @@ void Lane::count_reply(std::size_t bytes, bool is_held) {
 }
 
 void Lane::send(Exchange&& exchange) {
-  has_reordered_request_ = (has_reordered_request_ && !is_idle()) ||
+  const bool was_idle = is_idle();
+  has_reordered_request_ = (has_reordered_request_ && !was_idle) ||
                            call::may_be_reordered(*exchange.call, context_.loop->now());
-  if ((skipped_.empty() && held_.empty() && may_submit(exchange)) || exchange.cursor != 0) {
+  if (was_idle && exchange.path == Path::Lookups) {
+    if (!answer_now(exchange)) {
+      submit(std::move(exchange), false);
+    }
+  } else if ((skipped_.empty() && held_.empty() && may_submit(exchange)) || exchange.cursor != 0) {
     submit(std::move(exchange));
   } else {
     held_.push_back(std::make_unique<Exchange>(std::move(exchange)));
@@ -156,11 +181,26 @@ bool Lane::may_submit(const Exchange& exchange) const noexcept {
          (path_ == Path::Executor && exchange.path == Path::Lookups && submitted_writes_ != 0);
 }
 
-void Lane::submit(Exchange&& exchange) {
+bool Lane::answer_now(Exchange& exchange) {
+  exchange.reply.swap(context_.spare_reply);
+  BorrowedRead read(exchange);
+  const ReadResult result = context_.client->read_now(read);
+  if (result != ReadResult::Done) {
+    exchange.path = result == ReadResult::Declined ? Path::Executor : exchange.path;
+    std::string().swap(exchange.reply);
+    return false;
+  }
+  keep_if_small(exchange.request, context_.spare_request);
+  answer(exchange);
+  keep_if_small(exchange.reply, context_.spare_reply);
+  return true;
+}
+
+void Lane::submit(Exchange&& exchange, bool may_read_now) {
   context_.submitted_bytes += exchange.memory_bytes();
   auto job = std::make_unique<LaneJob>(*this, std::move(exchange));
   submitted_.push_back(&job->exchange());
-  if (!path_ && job->exchange().path == Path::Lookups) {
+  if (may_read_now && !path_ && job->exchange().path == Path::Lookups) {
     const ReadResult result = context_.client->read_now(*job);
     if (result == ReadResult::Done) {
       context_.client->finish_soon(std::move(job));

@@ -17,6 +17,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "core/base/memory_budget.h"
 #include "core/call/call.h"
@@ -38,6 +39,9 @@ struct LaneContext {
   local::StoreHub* hub = nullptr;
   std::size_t submitted_bytes = 0;
   base::MemoryBudget unsubmitted{0};
+  /// The buffers of the last read that was answered at once, which spare the next its allocations.
+  std::string spare_request{};
+  std::string spare_reply{};
 
   /// Returns the size of the requests that have no reply yet.
   std::size_t queued_bytes() const noexcept { return submitted_bytes + unsubmitted.used_bytes(); }
@@ -50,7 +54,8 @@ class Lane final : private call::ReplySource {
   Lane(const Lane&) = delete;
   Lane& operator=(const Lane&) = delete;
 
-  /// Queues the request. `exchange.call` must be set, and must stay valid until it is answered.
+  /// Queues the request, unless an idle lane can answer it from memory. `exchange.call` must be
+  /// set, and must stay valid until it is answered.
   void send(Exchange&& exchange);
   /// Answers all calls as failed.
   void shut();
@@ -69,7 +74,9 @@ class Lane final : private call::ReplySource {
   using DeliveryPlace = std::list<Delivery>::iterator;
 
   bool may_submit(const Exchange& exchange) const noexcept;
-  void submit(Exchange&& exchange);
+  /// Returns false if the read needs the disk or the executor.
+  bool answer_now(Exchange& exchange);
+  void submit(Exchange&& exchange, bool may_read_now = true);
   void dispatch(std::unique_ptr<LaneJob> job);
   void on_finished(Exchange& exchange, bool was_skipped, const JobOutcome& outcome);
   void answer(Exchange& exchange);

@@ -16,6 +16,7 @@ namespace {
 /// Larger values are cached only by RocksDB, unless they are uncommitted.
 constexpr std::size_t kCachedValueBytesMax = std::size_t{16} << 10;
 constexpr std::size_t kSpareDivisor = 4;
+constexpr std::size_t kExpectedChangeBytes = 256;
 constexpr std::size_t kUndoBytesKept = std::size_t{1} << 20;
 
 base::Error engine_is_closed() {
@@ -63,13 +64,17 @@ void Overlay::prefetch(std::string_view key) {
   old_.prefetch_slot(hash);
 }
 
-/// Returns null unless the cache knows the key.
-const Entry* Overlay::find_cached(std::string_view key, std::uint64_t hash) {
+void Overlay::load_announced() {
   for (const std::uint64_t announced : announced_) {
     young_.prefetch_entry(announced);
     old_.prefetch_entry(announced);
   }
   announced_.clear();
+}
+
+/// Returns null unless the cache knows the key.
+const Entry* Overlay::find_cached(std::string_view key, std::uint64_t hash) {
+  load_announced();
   const Entry* const young = young_.find(key, hash);
   const Entry* const entry = young != nullptr ? young : old_.find(key, hash);
   if (entry != nullptr && entry->kind != Entry::Kind::Unknown) {
@@ -275,6 +280,7 @@ void Overlay::roll_back() {
 }
 
 void Overlay::write_changes(Batch& batch) {
+  batch.reserve(dirty_.size() * kExpectedChangeBytes);
   for (const Entry* const entry : dirty_) {
     if (!entry->is_dirty) {
       continue;
@@ -291,6 +297,7 @@ void Overlay::write_changes(Batch& batch) {
 }
 
 void Overlay::seal() {
+  announced_.clear();
   for (Entry* const entry : sealed_) {
     entry->is_sealed = false;
   }

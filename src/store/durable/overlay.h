@@ -45,6 +45,8 @@ class Overlay {
   void set_reach(Reach reach) noexcept { reach_ = reach; }
   /// Announces a find(). The cache misses of the keys that are announced together overlap.
   void prefetch(std::string_view key);
+  /// Loads the entries of the announced keys, as the next find() would.
+  void load_announced();
   base::Result<Value> find(std::string_view key);
   /// Works like find(), but returns nothing unless the cache or a write buffer knows the key.
   std::optional<Value> find_recent(std::string_view key);

@@ -104,6 +104,7 @@ void WorkerListeners::add(const ListenerPlan& plan, int socket) {
 
 void WorkerListeners::retire(ServiceSlot slot) {
   close_socket(slot);
+  slot.service->set_prefetch({});  // Its store may go before its last client.
   slot.service->drain();
   retired_.push_back(std::move(slot));
 }
@@ -136,9 +137,16 @@ void WorkerListeners::connect(ServiceSlot& slot, const front::ServiceOptions& op
   const ring::NodeConfig* const node = targets_.node().config();
   const bool is_ring = node != nullptr && slot.pool == node->name;
   slot.commands->set_ring_store(is_ring ? node->store_name() : std::string());
-  const durable::DurableTarget* const store =
+  durable::DurableTarget* const store =
       targets_.durable().find(is_ring ? node->store_name() : slot.pool);
   slot.commands->set_database(store != nullptr ? store->database() : nullptr);
+  front::KeyPrefetch prefetch;
+  if (&target == &targets_.store().target()) {
+    prefetch = front::KeyPrefetch::to<&store::Store::prefetch>(setup_.store);
+  } else if (&target == store) {
+    prefetch = front::KeyPrefetch::to<&durable::DurableTarget::prefetch>(store);
+  }
+  slot.service->set_prefetch(prefetch);
   std::string name = slot.pool.empty() ? slot.routes : slot.pool;
   const bool is_store = name.empty() && !slot.has_scripts;
   if (name.empty()) {
@@ -157,9 +165,6 @@ void WorkerListeners::introduce(const ServiceSlot& slot) {
   slot.service->set_forget(
       is_store ? Forget::to<&local::StoreTarget::on_value_too_large>(&store.memcache_server())
                : Forget());
-  slot.service->set_prefetch(&target_of(slot) == &store.target()
-                                 ? front::KeyPrefetch::to<&store::Store::prefetch>(setup_.store)
-                                 : front::KeyPrefetch());
   setup_.registry->add(
       stats::StatsRegistry::ServiceEntry{.pool = slot.pool.empty() ? slot.routes : slot.pool,
                                          .address = slot.address.to_string(),

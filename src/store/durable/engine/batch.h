@@ -30,6 +30,7 @@ struct Change {
 
 class Batch {
  public:
+  void reserve(std::size_t bytes) { changes_.reserve(bytes); }
   /// It copies the key and the value.
   void add(const Change& change);
   void put(std::string_view key, std::string_view value) { add({Change::Kind::Put, key, value}); }
