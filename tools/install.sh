@@ -21,8 +21,8 @@ build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python
 # What tools/package needs beyond that.
 packaging="dpkg-dev python3 ca-certificates libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
-# flake8 and mypy check Python.
-lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy"
+# flake8 and mypy check Python, and luacheck checks Lua.
+lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy lua-check"
 # Real servers and clients for the system tests.
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
-#include <set>
 #include <utility>
 
 #include "core/base/check.h"
@@ -16,152 +14,15 @@
 #include "ring/model/key_name.h"
 #include "ring/stores/channel.h"
 #include "ring/stores/redis_link.h"
-#include "ring/stores/redis_log/recorder_lua.h"
+#include "ring/stores/redis_log/script_wrapper.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
 namespace {
 
 constexpr char kPendingFormat = 1;
-/// The recorder compares the name of each command with this many spellings at most.
-constexpr std::size_t kShortWaysMax = 64;
-
-/// Returns the element of `specs` for `command`.
-std::string lua_spec_of(const redis::Command& command) {
-  for (const redis::CommandId id : command.subcommands) {
-    if (redis::command(id).is_write()) {
-      return lua_spec_of(redis::command(id));
-    }
-  }
-  if (command.key_rule == redis::KeyRule::None && command.subcommands.empty()) {
-    return "false";
-  }
-  if (!command.is_write()) {
-    return command.sole_key == 1 ? "true" : "0";
-  }
-  if ((command.flags & redis::kMovableKeys) != 0) {
-    return "{2,-1,1," + std::to_string(static_cast<int>(probe_for(command))) + ",true,true}";
-  }
-  std::string spec = "{";
-  for (const int number : {command.first_key + 1, command.last_key + (command.last_key < 0 ? 0 : 1),
-                           int{command.key_step}, static_cast<int>(probe_for(command))}) {
-    spec += std::to_string(number) + ",";
-  }
-  return spec + (needs_old_expiry(command) ? "true}" : "}");
-}
-
-/// How a write affects its key's expiry. With a known rule, the recorder need not ask for the
-/// expiry again.
-enum class ExpiryRule : std::uint8_t {
-  Unknown,
-  Keeps,       // A key that exists keeps it.
-  Creates,     // In addition, a missing key now exists without one.
-  Irrelevant,  // The old one does not matter.
-};
-
-ExpiryRule expiry_rule_of(const redis::Command& command) {
-  if (!needs_old_expiry(command)) {
-    return ExpiryRule::Irrelevant;
-  }
-  if (is_counter(command) ||
-      is_among(command.name, {"hset", "hmset", "hincrby", "lpush", "rpush", "sadd"})) {
-    return ExpiryRule::Creates;
-  }
-  return is_among(command.name, {"zadd", "xadd", "xack", "xtrim"}) ? ExpiryRule::Keeps
-                                                                   : ExpiryRule::Unknown;
-}
-
-/// Returns the value of $KINDS for `command`, or -1 if it needs the general way.
-int lua_kind_of(const redis::Command& command) {
-  if (!command.subcommands.empty() ||
-      is_among(command.name, {"publish", "spublish", "select", "move"})) {
-    return -1;
-  }
-  if (!command.is_write()) {
-    return 0;
-  }
-  constexpr int kRuleFactor = 8;
-  const bool is_simple = command.sole_key == 1 && (command.flags & redis::kMovableKeys) == 0;
-  return is_simple ? 1 + static_cast<int>(probe_for(command)) +
-                         (kRuleFactor * static_cast<int>(expiry_rule_of(command)))
-                   : -1;
-}
-
-/// Appends `code` with each placeholder replaced. A value is not searched for placeholders.
-void append_filled(std::string& out, std::string_view code,
-                   const std::map<std::string_view, std::string>& values) {
-  for (std::size_t at = code.find('$'); at != std::string_view::npos; at = code.find('$')) {
-    const std::string_view word =
-        code.substr(at, code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_", at + 1) - at);
-    const auto value = values.find(word);
-    out.append(code.substr(0, at)).append(value == values.end() ? word : value->second);
-    code.remove_prefix(at + word.size());
-  }
-  out += code;
-}
-
-/// What the words of a script reveal. A false match only costs time.
-struct CodeSurvey {
-  std::string kinds{};
-  std::string specs{};
-  bool is_reflective = false;
-  bool is_repeatable = true;
-};
-
-bool is_reflective(std::string_view previous, std::string_view word, std::string_view rest) {
-  const bool is_assigned = previous != "local" && (rest.starts_with(" =") || rest.starts_with('='));
-  constexpr std::array<std::string_view, 5> kReflection = {"_G", "getfenv", "setfenv", "loadstring",
-                                                           "load"};
-  const bool reaches_globals = std::ranges::count(kReflection, word) != 0;
-  const bool replaces_api = is_assigned && (word == "redis" || word == "server");
-  return reaches_globals || replaces_api;
-}
-
-CodeSurvey survey_code(std::string_view code) {
-  constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_";
-  CodeSurvey survey;
-  std::set<redis::CommandId> named;
-  std::set<std::string_view> spellings;
-  for (std::string_view previous; !code.empty();) {
-    const std::string_view word = code.substr(0, code.find_first_not_of(kLetters));
-    code.remove_prefix(std::max<std::size_t>(word.size(), 1));
-    survey.is_reflective = survey.is_reflective || is_reflective(previous, word, code);
-    previous = word.empty() ? previous : word;
-    const bool computes_name = word.ends_with("call") && code.starts_with('(') &&
-                               !code.starts_with("('") && !code.starts_with("(\"");
-    survey.is_repeatable = survey.is_repeatable && word != "random" && !computes_name;
-    const bool is_quoted = !word.empty() && (code.starts_with('\'') || code.starts_with('"'));
-    if (const redis::Command* command = is_quoted ? redis::find_command(word) : nullptr) {
-      named.insert(command->id);
-      if (const int kind = lua_kind_of(*command);
-          kind >= 0 && spellings.size() < kShortWaysMax && spellings.insert(word).second) {
-        survey.kinds.append("command=='")
-            .append(word)
-            .append("' and ")
-            .append(std::to_string(kind))
-            .append(" or ");
-      }
-    }
-  }
-  for (const redis::CommandId id : named) {
-    const redis::Command& command = redis::command(id);
-    survey.specs.append("['").append(command.name).append("']=").append(lua_spec_of(command));
-    survey.specs += ',';
-    survey.is_repeatable =
-        survey.is_repeatable &&
-        redis::facts(command).tips.find("nondeterministic") == std::string_view::npos;
-  }
-  return survey;
-}
-
 bool is_same_name(std::string_view one, std::string_view other) noexcept {
   return std::ranges::equal(one, other, {}, resp::small_letter, resp::small_letter);
-}
-
-/// Returns the first line of a script without its line end if it is a shebang, and otherwise "".
-/// A server compiles what follows it.
-std::string_view shebang_in(std::string_view body) noexcept {
-  return body.starts_with("#!") ? body.substr(0, body.find('\n')) : std::string_view();
 }
 
 /// Returns the shebang of a script that has the flags in the array `reply`.
@@ -183,22 +44,6 @@ std::string_view text_named(std::string_view pairs, std::string_view name) {
 /// Returns the tags of ScriptTerms for a placement with this `hash_tag`.
 std::string tags_for(std::string_view hash_tag) {
   return std::string(hash_tag.size() == 2 ? hash_tag : kDeclaredKeysOnly);
-}
-
-/// Returns the Lua code that follows the client's.
-std::vector<std::string_view> wrapper_parts(const WrappedScript& script, bool is_reflective) {
-  std::vector<std::string_view> parts = {is_reflective ? kReflectiveBodyTailLua : kBodyTailLua,
-                                         kTermsLua};
-  const bool records = script.wrapper == Wrapper::Recorder;
-  if (records) {
-    parts.insert(parts.end(), {kRecordLua, kGeneralLua, kRecordingCallLua});
-  } else {
-    parts.push_back(kGuardLua);
-  }
-  parts.insert(parts.end(), {kApiLua, is_reflective ? kReflectionLua : "",
-                             script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua,
-                             records ? kReportLua : kGuardEndLua});
-  return parts;
 }
 
 }  // namespace
@@ -233,9 +78,8 @@ bool is_call_by_digest(const redis::Command& command) noexcept {
 void append_script_call(std::string& out, std::array<std::string_view, 2> head, RedisWords words,
                         const ScriptTerms& terms, RedisWords more) {
   const Decimal database(terms.database);
-  constexpr std::size_t kFieldAndPrefixBytes = 12 + 1 + kVersionBytes;
   std::string rest = std::string(terms.field).append(terms.prefix);
-  rest.resize(kFieldAndPrefixBytes);
+  rest.resize(kPendingFieldBytes + kPendingPrefixBytes);
   rest.append(database.text()).append(" ").append(terms.tags);
   const std::array<std::string_view, 2> tail = {
       terms.mode == "logged" && terms.tags.empty() ? "free" : terms.mode, rest};
@@ -255,16 +99,16 @@ void append_load_substitute(std::string& out, std::string_view body) {
   const std::string_view shebang = shebang_in(body);
   std::string loader(shebang);
   if (shebang.empty()) {
-    loader = kLoaderLua;
+    loader = loader_lua();
   } else if (shebang.size() < body.size()) {
-    loader.append(" flags=no-writes\n").append(kLoaderLua);
+    loader.append(" flags=no-writes\n").append(loader_lua());
   }
   append_command(out, {"EVAL", loader, "1", "kvf:staging", redis::ScriptDigest::of(body).text(),
                        "return ARGV[1]", body.substr(shebang.size())});
 }
 
 void WrappedScript::append_compile_check(std::string& out) const {
-  append_command(out, {"EVAL", kLoaderLua, "0", "return 1",
+  append_command(out, {"EVAL", loader_lua(), "0", "return 1",
                        std::string_view(body).substr(shebang_in(body).size())});
 }
 
@@ -278,47 +122,6 @@ RedisRecorder::RedisRecorder(const NodeStoreOptions& options, const backend::Poo
     const bool has_both = server_tags_ != kDeclaredKeysOnly && range_tags_ != kDeclaredKeysOnly;
     range_tags_ = has_both ? range_tags_ + server_tags_ : std::string(kDeclaredKeysOnly);
   }
-}
-
-// The client's code keeps its line numbers. A tail call leaves no trace of its line, so an error in
-// one is ascribed to the first line that has one.
-void RedisRecorder::set_text(WrappedScript& script) {
-  const std::string_view body = script.body;
-  const std::string_view shebang = shebang_in(body);
-  if (!shebang.empty() && shebang.size() == body.size()) {
-    return;
-  }
-  const std::string_view first_line = body.substr(0, shebang.empty() ? 0 : shebang.size() + 1);
-  const std::string_view code = body.substr(first_line.size());
-  const CodeSurvey survey = survey_code(code);
-  script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
-  script.is_repeatable = survey.is_repeatable;
-  script.loader.append(first_line).append(kLoaderLua);
-
-  const auto line_at = [&](std::size_t offset) {
-    return std::to_string(std::ranges::count(code.substr(0, offset), '\n') +
-                          (shebang.empty() ? 1 : 2));
-  };
-  std::string& text = script.text;
-  text.append(first_line).append(survey.is_reflective ? kReflectiveBodyHeadLua : kBodyHeadLua);
-  text += code;
-  const std::map<std::string_view, std::string> values = {
-      {"$KINDS", survey.kinds + "false"},
-      {"$SPECS", survey.specs},
-      {"$INTERCEPT", std::string(kInterceptLua)},
-      {"$LAST_LINE", line_at(code.size())},
-      {"$TAIL_LINE", line_at(code.find("return redis.call"))},
-      {"$VERSIONS", version_db_},
-      {"$MARK", std::string(kDatabaseMark)},
-      {"$BYTES_MAX", std::to_string(kScriptEffectBytesMax)},
-      {"$SEARCHES", std::string(kReplicableSearchCommands)},
-      {"$MODULE_ERROR", std::string(kModuleWriteError)},
-      {"$NAME", script.name},
-      {"$SOURCE", script.is_function ? "user_function" : "user_script"}};
-  for (const std::string_view part : wrapper_parts(script, survey.is_reflective)) {
-    append_filled(text, part, values);
-  }
-  script.digest = redis::ScriptDigest::of(text).text();
 }
 
 WrappedScriptPtr RedisRecorder::wrap(const redis::Command& command, std::string_view subject,
@@ -355,7 +158,7 @@ WrappedScriptPtr RedisRecorder::wrap_script(std::string_view body, Wrapper wrapp
   script->body = body;
   script->name = redis::ScriptDigest::of(body).text();
   script->wrapper = wrapper;
-  set_text(*script);
+  set_wrapped_text(*script, version_db_);
   make_room_for(*script);
   scripts.by_body.emplace(script->body, script);
   scripts.by_digest.emplace(script->name, script);
@@ -485,7 +288,7 @@ WrappedScriptPtr RedisRecorder::wrap_function(std::string_view name, Wrapper wra
       const std::string_view code = text_named(library, "library_code");
       script->body = shebang_with(value_named(*function, "flags"))
                          .append(code.substr(shebang_in(code).size()));
-      set_text(*script);
+      set_wrapped_text(*script, version_db_);
     }
     make_room_for(*script);
     return scripts.functions.emplace(script->name, script).first->second;

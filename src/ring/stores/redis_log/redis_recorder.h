@@ -50,6 +50,9 @@ inline constexpr std::string_view kUnknownFunctionCall =
 inline constexpr std::string_view kListLibraries =
     "*3\r\n$8\r\nFUNCTION\r\n$4\r\nLIST\r\n$8\r\nWITHCODE\r\n";
 
+inline constexpr std::size_t kPendingFieldBytes = 12;
+inline constexpr std::size_t kPendingPrefixBytes = 1 + kVersionBytes;
+
 /// The further arguments of a wrapped script.
 struct ScriptTerms {
   /// "logged"; "read", which records nothing; or "unordered", which also returns the plain result.
@@ -59,8 +62,8 @@ struct ScriptTerms {
   /// The delimiters of each hash tag that an undeclared key must share with a declared one, or
   /// kDeclaredKeysOnly. If it is empty, the script may use any key.
   std::string_view tags{};
-  std::string_view field{};   // In `kvf:pending`; 12 bytes or none.
-  std::string_view prefix{};  // Of that field's value; 17 bytes or none.
+  std::string_view field{};   // In `kvf:pending`; kPendingFieldBytes or none.
+  std::string_view prefix{};  // Of that field's value; kPendingPrefixBytes or none.
 };
 
 bool is_script_name(std::string_view name) noexcept;
@@ -88,7 +91,7 @@ struct WrappedScript {
   /// function is not written in Lua.
   std::string text{};
   std::string digest{};  // The SHA-1 of the text.
-  std::string loader{};  // kLoaderLua behind the body's shebang.
+  std::string loader{};  // loader_lua() behind the body's shebang.
   Wrapper wrapper = Wrapper::Recorder;
   Stage stage = Stage::Uncached;
   bool is_function = false;
@@ -161,7 +164,6 @@ class RedisRecorder {
   WrappedScriptPtr wrap_script(std::string_view body, Wrapper wrapper);
   WrappedScriptPtr find_script(std::string_view digest, Wrapper wrapper);
   WrappedScriptPtr wrap_function(std::string_view name, Wrapper wrapper);
-  void set_text(WrappedScript& script);
   void make_room_for(const WrappedScript& script);
 
   ScriptCatalog own_catalog_;

@@ -22,17 +22,18 @@ bool ScriptReport::read(std::string_view reply) {
   }
   log_ = PackedReader(resp::bulk_of(parts_.front()).value_or(""));
   const Packed whole = log_.next();
-  const std::int64_t pending = log_.next().integer_or(0);
+  const auto pending = static_cast<PendingKeys>(log_.next().integer_or(0));
   const auto table_count = static_cast<std::size_t>(log_.next().integer_or(-1));
   take_messages();
   const bool has_head =
       whole.kind == Packed::Kind::Array && !log_.has_failed() && table_count < parts_.size();
-  if (!has_head || (pending == 2 && !read_pending(log_.next().text, copied_))) {
+  if (!has_head ||
+      (pending == PendingKeys::ReplaceCalls && !read_pending(log_.next().text, copied_))) {
     return false;
   }
   call_count_ = (whole.number - kHeadElements) / kCallElements;
   tables_ = std::span(parts_).subspan(1, table_count);
-  has_pending_keys_ = pending != 0;
+  has_pending_keys_ = pending != PendingKeys::None;
   client_reply_ = parts_.size() > 1 + table_count ? parts_[1 + table_count] : kNullBulk;
   if (!with_messages_.empty()) {
     client_reply_ = with_messages_.append(client_reply_);

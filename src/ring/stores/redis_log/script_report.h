@@ -3,10 +3,10 @@
 // The reply is an array of the packed log, those replies to writes that are tables, and the result.
 // A server spends much time on nested replies, and little on one string. The log is an array:
 //
-//   0; or 1 if the script has stored a value in `kvf:pending`; or 2 if that replaces the calls
+//   PendingKeys
 //   the number of the replies that are tables
 //   false, or the messages, each of three words
-//   that value, or four elements for each write:
+//   with ReplaceCalls the value in `kvf:pending`, and otherwise four elements for each write:
 //     its words, of which small integers are numbers
 //     the old expiry of its only key, or an array with one for each word; false is an unknown time
 //     its reply: false for a null, true for OK, and an empty array for the next table
@@ -26,6 +26,9 @@
 #include "ring/stores/redis_log/redis_recorder.h"
 
 namespace kvferry::convergence {
+
+/// Whether a script has stored a value in `kvf:pending`.
+enum class PendingKeys : std::uint8_t { None, Stored, ReplaceCalls };
 
 class ScriptReport {
  public:

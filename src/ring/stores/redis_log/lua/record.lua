@@ -1,0 +1,90 @@
+-- `record` runs a write and adds it to `log` in the form of script_report.h. `written` has each written key, with its
+-- expiry if that is still known, and otherwise with true.
+-- luacheck: read globals run, ignore 211 221 241
+
+local keys = #KEYS < K_UNPACK_MAX / 2 and {unpack(KEYS)} or cmsgpack.unpack(cmsgpack.pack(KEYS))
+-- The log has room for its head and one write.
+local log, count = {K_PENDING_NONE, 0, false, false, false, false, false}, 3
+local report, written, bytes, general = {false}, {}, 0
+
+-- Lua rounds larger integers.
+local function exact(number) return type(number) == 'number' and number < 2 ^ 53 and number end
+
+local function probe_with(probe, words)
+  if probe == K_PROBE_EXPIRY_TIME then return exact(run('PEXPIRETIME', words[2])) end
+  if probe == K_PROBE_LENGTH then
+    for i = 3, #words do
+      local word = words[i]
+      if word == '~' or type(word) == 'string' and #word == 5 and word:lower() == 'acked' then
+        return exact(run('XLEN', words[2]))
+      end
+    end
+  elseif probe == K_PROBE_CLOCK then
+    local time = run('TIME')
+    return time[2] and time[1] * 1000 + math.floor(time[2] / 1000) or false
+  elseif probe == K_PROBE_FIELD_EXPIRY and
+    (redis.REDIS_VERSION_NUM >= 0x70400 or (redis.VALKEY_VERSION_NUM or 0) >= 0x90000) then
+    return exact(run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[3])[1])
+  end
+  return -1
+end
+
+-- `before` is the old expiry. Returns the reply, and then the probe's result unless the write has failed.
+local function record(words, size, before, probe, ...)
+  local reply = run(...)
+  local shown, found = reply or false, -1
+  if type(reply) == 'table' then
+    if reply.err then return reply end
+    shown = reply.ok == 'OK'
+  end
+  bytes = bytes + size
+  if bytes > K_BYTES_MAX then return reply, false end
+  if reply and not shown then
+    local function copy(value)
+      if type(value) ~= 'table' then
+        bytes = bytes + (type(value) == 'string' and #value or 0)
+        return value
+      end
+      local result = {}
+      for k, v in pairs(value) do result[k] = copy(v) end
+      for i = 1, table.maxn(value) do result[i] = result[i] or copy end -- A function gives a null.
+      return result
+    end
+    report[#report + 1], shown = copy(reply), {}
+  elseif type(shown) == 'string' then
+    bytes = bytes + #shown
+  end
+  local counts = probe == K_PROBE_FIELD_EXPIRY or probe == K_PROBE_ALL and words[1]:lower():sub(1, 7) == 'hincrby'
+  if counts and type(shown) == 'number' and math.abs(shown) >= 2 ^ 53 then
+    shown = run('HGET', words[2], words[3])
+  end
+  if probe == K_PROBE_ALL then
+    found = {probe_with(K_PROBE_EXPIRY_TIME, words), probe_with(K_PROBE_LENGTH, words), probe_with(K_PROBE_CLOCK, words),
+      counts and probe_with(K_PROBE_FIELD_EXPIRY, words)}
+  elseif probe ~= K_PROBE_NONE then
+    found = probe_with(probe, words)
+  end
+  log[count + 1], log[count + 2], log[count + 3], log[count + 4] = words, before, shown, found
+  count = count + 4
+  return reply, found
+end
+
+-- Every server spells a small integer alike. The others become text, which the followers get too.
+-- Returns the size of the words, or nothing if one has a wrong type, and whether one has changed.
+local function spell(words, length)
+  local size, has_changed = 16 * length, false
+  for i = 1, length do
+    local word = words[i]
+    local kind = type(word)
+    if kind == 'string' then
+      size = size + #word
+    elseif kind ~= 'number' then
+      return
+    elseif i < 3 or word % 1 ~= 0 or word >= 1e8 or word <= -1e8 then
+      local is_plain = length < K_UNPACK_MAX and word % 1 == 0 and word <= 1e15 and word >= -1e15
+      local text = is_plain and ('%d'):format(word) or run('ECHO', word)
+      words[i], has_changed = type(text) == 'string' and text or ('%.17g'):format(word), true
+    end
+  end
+  return size, has_changed and length < K_UNPACK_MAX
+end

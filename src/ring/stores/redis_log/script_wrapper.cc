@@ -1,0 +1,241 @@
+#include "ring/stores/redis_log/script_wrapper.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+
+#include "core/base/check.h"
+#include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/script_cache.h"
+#include "ring/model/key_name.h"
+#include "ring/stores/redis_log/script_report.h"
+
+namespace kvferry::convergence {
+namespace {
+
+#include <wrapper_lua.inc>
+
+/// The recorder compares the name of each command with this many spellings at most.
+constexpr std::size_t kShortWaysMax = 64;
+constexpr int kRuleFactor = 8;
+/// For a command that the recorder does not know, it runs every probe.
+constexpr int kAllProbes = -1;
+/// Lua cannot unpack this many values.
+constexpr int kUnpackMax = 8000;
+
+/// Returns the element of `specs` for `command`.
+std::string lua_spec_of(const redis::Command& command) {
+  for (const redis::CommandId id : command.subcommands) {
+    if (redis::command(id).is_write()) {
+      return lua_spec_of(redis::command(id));
+    }
+  }
+  if (command.key_rule == redis::KeyRule::None && command.subcommands.empty()) {
+    return "false";
+  }
+  if (!command.is_write()) {
+    return command.sole_key == 1 ? "true" : "0";
+  }
+  if ((command.flags & redis::kMovableKeys) != 0) {
+    return "{2,-1,1," + std::to_string(static_cast<int>(probe_for(command))) + ",true,true}";
+  }
+  std::string spec = "{";
+  for (const int number : {command.first_key + 1, command.last_key + (command.last_key < 0 ? 0 : 1),
+                           int{command.key_step}, static_cast<int>(probe_for(command))}) {
+    spec += std::to_string(number) + ",";
+  }
+  return spec + (needs_old_expiry(command) ? "true}" : "}");
+}
+
+/// How a write affects its key's expiry. With a known rule, the recorder need not ask for the
+/// expiry again.
+enum class ExpiryRule : std::uint8_t {
+  Unknown,
+  Keeps,       // A key that exists keeps it.
+  Creates,     // In addition, a missing key now exists without one.
+  Irrelevant,  // The old one does not matter.
+};
+
+ExpiryRule expiry_rule_of(const redis::Command& command) {
+  if (!needs_old_expiry(command)) {
+    return ExpiryRule::Irrelevant;
+  }
+  if (is_counter(command) ||
+      is_among(command.name, {"hset", "hmset", "hincrby", "lpush", "rpush", "sadd"})) {
+    return ExpiryRule::Creates;
+  }
+  return is_among(command.name, {"zadd", "xadd", "xack", "xtrim"}) ? ExpiryRule::Keeps
+                                                                   : ExpiryRule::Unknown;
+}
+
+/// Returns the value of K_KINDS for `command`, or -1 if it needs the general way.
+int lua_kind_of(const redis::Command& command) {
+  if (!command.subcommands.empty() ||
+      is_among(command.name, {"publish", "spublish", "select", "move"})) {
+    return -1;
+  }
+  if (!command.is_write()) {
+    return 0;
+  }
+  const bool is_simple = command.sole_key == 1 && (command.flags & redis::kMovableKeys) == 0;
+  return is_simple ? 1 + static_cast<int>(probe_for(command)) +
+                         (kRuleFactor * static_cast<int>(expiry_rule_of(command)))
+                   : -1;
+}
+
+/// What the words of a script reveal. A false match only costs time.
+struct CodeSurvey {
+  std::string kinds{};
+  std::string specs{};
+  bool is_reflective = false;
+  bool is_repeatable = true;
+};
+
+bool is_reflective(std::string_view previous, std::string_view word, std::string_view rest) {
+  const bool is_assigned = previous != "local" && (rest.starts_with(" =") || rest.starts_with('='));
+  constexpr std::array<std::string_view, 5> kReflection = {"_G", "getfenv", "setfenv", "loadstring",
+                                                           "load"};
+  const bool reaches_globals = std::ranges::count(kReflection, word) != 0;
+  const bool replaces_api = is_assigned && (word == "redis" || word == "server");
+  return reaches_globals || replaces_api;
+}
+
+CodeSurvey survey_code(std::string_view code) {
+  constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_";
+  CodeSurvey survey;
+  std::set<redis::CommandId> named;
+  std::set<std::string_view> spellings;
+  for (std::string_view previous; !code.empty();) {
+    const std::string_view word = code.substr(0, code.find_first_not_of(kLetters));
+    code.remove_prefix(std::max<std::size_t>(word.size(), 1));
+    survey.is_reflective = survey.is_reflective || is_reflective(previous, word, code);
+    previous = word.empty() ? previous : word;
+    const bool computes_name = word.ends_with("call") && code.starts_with('(') &&
+                               !code.starts_with("('") && !code.starts_with("(\"");
+    survey.is_repeatable = survey.is_repeatable && word != "random" && !computes_name;
+    const bool is_quoted = !word.empty() && (code.starts_with('\'') || code.starts_with('"'));
+    if (const redis::Command* command = is_quoted ? redis::find_command(word) : nullptr) {
+      named.insert(command->id);
+      if (const int kind = lua_kind_of(*command);
+          kind >= 0 && spellings.size() < kShortWaysMax && spellings.insert(word).second) {
+        survey.kinds.append("command=='")
+            .append(word)
+            .append("' and ")
+            .append(std::to_string(kind))
+            .append(" or ");
+      }
+    }
+  }
+  for (const redis::CommandId id : named) {
+    const redis::Command& command = redis::command(id);
+    survey.specs.append("['").append(command.name).append("']=").append(lua_spec_of(command));
+    survey.specs += ',';
+    survey.is_repeatable =
+        survey.is_repeatable &&
+        redis::facts(command).tips.find("nondeterministic") == std::string_view::npos;
+  }
+  return survey;
+}
+
+using LuaValues = std::map<std::string_view, std::string>;
+
+LuaValues lua_constants() {
+  const auto number = [](auto value) { return std::to_string(static_cast<std::int64_t>(value)); };
+  return {{"K_BYTES_MAX", number(kScriptEffectBytesMax)},
+          {"K_DATABASE_AT", number(kPendingFieldBytes + kPendingPrefixBytes + 1)},
+          {"K_FIELD_BYTES", number(kPendingFieldBytes)},
+          {"K_MARK", std::string(kDatabaseMark)},
+          {"K_MARK_BYTE", number(static_cast<unsigned char>(kDatabaseMark.front()))},
+          {"K_ABSENT", number(kAbsent)},
+          {"K_MODULE_ERROR", std::string(kModuleWriteError)},
+          {"K_PENDING_NONE", number(PendingKeys::None)},
+          {"K_PENDING_REPLACES_CALLS", number(PendingKeys::ReplaceCalls)},
+          {"K_PENDING_STORED", number(PendingKeys::Stored)},
+          {"K_PERSISTENT", number(kPersistent)},
+          {"K_PROBE_ALL", number(kAllProbes)},
+          {"K_PROBE_CLOCK", number(RedisProbe::Clock)},
+          {"K_PROBE_EXPIRY_TIME", number(RedisProbe::ExpiryTime)},
+          {"K_PROBE_FIELD_EXPIRY", number(RedisProbe::FieldExpiry)},
+          {"K_PROBE_LENGTH", number(RedisProbe::Length)},
+          {"K_PROBE_NONE", number(RedisProbe::None)},
+          {"K_RULE_CREATES", number(ExpiryRule::Creates)},
+          {"K_RULE_FACTOR", number(kRuleFactor)},
+          {"K_RULE_IRRELEVANT", number(ExpiryRule::Irrelevant)},
+          {"K_RULE_KEEPS", number(ExpiryRule::Keeps)},
+          {"K_SEARCHES", std::string(kReplicableSearchCommands)},
+          {"K_UNPACK_MAX", number(kUnpackMax)}};
+}
+
+/// Appends `code` with each word that begins with K_ replaced. A value is not searched for more.
+void append_filled(std::string& out, std::string_view code, const LuaValues& values) {
+  for (std::size_t at = code.find("K_"); at != std::string_view::npos; at = code.find("K_")) {
+    const std::size_t end = code.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_", at);
+    const auto value = values.find(code.substr(at, end - at));
+    KVF_CHECK(value != values.end());
+    out.append(code.substr(0, at)).append(value->second);
+    code.remove_prefix(code.substr(end).starts_with("()") ? end + 2 : end);
+  }
+  out += code;
+}
+
+std::vector<std::string_view> wrapper_parts(const WrappedScript& script, bool is_reflective) {
+  std::vector<std::string_view> parts = {is_reflective ? kReflectiveBodyLua : kBodyLua, kTermsLua};
+  const bool records = script.wrapper == Wrapper::Recorder;
+  if (records) {
+    parts.insert(parts.end(), {kRecordLua, kGeneralLua, kRecorderTryLua});
+  } else {
+    parts.push_back(kGuardTryLua);
+  }
+  parts.insert(parts.end(), {kApiLua, is_reflective ? kReflectionLua : "",
+                             script.is_function ? kFunctionStartLua : kScriptStartLua, kRunnerLua,
+                             records ? kReportLua : "return result"});
+  return parts;
+}
+
+}  // namespace
+
+std::string_view loader_lua() noexcept {
+  return kLoaderLua;
+}
+
+std::string_view shebang_in(std::string_view body) noexcept {
+  return body.starts_with("#!") ? body.substr(0, body.find('\n')) : std::string_view();
+}
+
+void set_wrapped_text(WrappedScript& script, std::string_view version_db) {
+  const std::string_view body = script.body;
+  const std::string_view shebang = shebang_in(body);
+  if (!shebang.empty() && shebang.size() == body.size()) {
+    return;
+  }
+  const std::string_view first_line = body.substr(0, shebang.empty() ? 0 : shebang.size() + 1);
+  const std::string_view code = body.substr(first_line.size());
+  const CodeSurvey survey = survey_code(code);
+  script.is_read_only = shebang.find("no-writes") != std::string_view::npos;
+  script.is_repeatable = survey.is_repeatable;
+  script.loader.append(first_line).append(kLoaderLua);
+
+  const auto line_at = [&](std::size_t offset) {
+    return std::to_string(std::ranges::count(code.substr(0, offset), '\n') +
+                          (shebang.empty() ? 1 : 2));
+  };
+  LuaValues values = lua_constants();
+  values["K_CODE"] = std::string(code) + '\n';
+  values["K_KINDS"] = survey.kinds + "false";
+  values["K_SPECS"] = survey.specs;
+  values["K_LAST_LINE"] = line_at(code.size());
+  // A tail call leaves no trace of its line, so its error is ascribed to the first one.
+  values["K_TAIL_LINE"] = line_at(code.find("return redis.call"));
+  values["K_VERSIONS"] = version_db;
+  values["K_NAME"] = script.name;
+  values["K_SOURCE"] = script.is_function ? "user_function" : "user_script";
+  append_filled(values["K_INTERCEPT"], kInterceptLua, values);
+  script.text = first_line;
+  for (const std::string_view part : wrapper_parts(script, survey.is_reflective)) {
+    append_filled(script.text, part, values);
+  }
+  script.digest = redis::ScriptDigest::of(script.text).text();
+}
+
+}  // namespace kvferry::convergence
