@@ -7,8 +7,8 @@
 
 namespace kvferry::convergence {
 
-void append_write_probe(std::string& out) {
-  append_command(out, {"SET", "kvf:staging", "", "XX"});  // The key never exists.
+Pipeline::Slot add_write_probe(Pipeline& ask) {
+  return ask.add({"SET", "kvf:staging", "", "XX"}, Pipeline::OnError::PassOn);  // It never exists.
 }
 
 void RedisGauge::on_asked() {

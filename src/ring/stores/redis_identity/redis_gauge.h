@@ -11,12 +11,13 @@
 #include <string_view>
 
 #include "core/base/delegate.h"
+#include "ring/stores/redis_identity/pipeline.h"
 #include "ring/stores/redis_link.h"
 
 namespace kvferry::convergence {
 
 /// Appends a command that changes nothing, but that a full or read-only server refuses.
-void append_write_probe(std::string& out);
+Pipeline::Slot add_write_probe(Pipeline& ask);
 
 class RedisGauge {
  public:

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/base/number_text.h"
+#include "core/protocol/resp/request_writer.h"
 #include "ring/stores/redis_info.h"
 #include "ring/stores/redis_log/redis_recorder.h"
 #include "ring/stores/redis_scripts.h"
@@ -38,31 +39,27 @@ DatabaseLimits database_limits_of(const RedisLink& link) {
   return limits;
 }
 
-/// Returns how many databases to try. If `config` holds the reply to CONFIG GET, only existing ones
+/// Returns how many databases to try. If `config` is the reply to CONFIG GET, only existing ones
 /// are tried, so that no attempt adds to the server's error count.
-std::uint64_t databases_to_try(const RedisLink& link, Replies config) {
+std::uint64_t databases_to_try(const RedisLink& link, std::string_view config) {
   std::vector<std::string_view> words;
-  if (config.all.empty() || !resp::split_words(config.next(), words) || words.size() != 2) {
+  if (config.empty() || !resp::split_words(config, words) || words.size() != 2) {
     return link.databases_max;
   }
   return std::min<std::uint64_t>(link.databases_max, base::leading_number(words[1]) - link.data_db);
 }
 
-void append_identity_reads(std::string& out) {
-  append_command(out, {"INFO", "server", "replication", "memory", "stats", "commandstats",
-                       "keyspace", "persistence"});
-  append_command(out, {"GET", kStateKey});
+Pipeline::Slot add_identity_info(Pipeline& ask) {
+  return ask.add({"INFO", "server", "replication", "memory", "stats", "commandstats", "keyspace",
+                  "persistence"});
 }
 
-void append_neighbour_reads(std::string& out, const std::vector<std::string>& databases) {
-  const std::initializer_list<std::string_view> words = {"EVAL", kOtherStatesScript, "0"};
-  append_array_header(out, words.size() + databases.size());
-  for (const std::string_view word : words) {
-    append_bulk(out, word);
-  }
-  for (const std::string& database : databases) {
-    append_bulk(out, database);
-  }
+std::string neighbour_read(const std::vector<std::string>& databases) {
+  std::vector<std::string_view> words = {"EVAL", kOtherStatesScript, "0"};
+  words.insert(words.end(), databases.begin(), databases.end());
+  std::string command;
+  resp::append_request(words, command);
+  return command;
 }
 
 /// Nodes that share a server have different version databases, and so different names.
@@ -90,83 +87,97 @@ RedisIdentity::RedisIdentity(RedisLink& link, OnOpened on_opened,
 
 void RedisIdentity::open() {
   link_.has_expiring_keys = false;
-  std::string commands = link_.select_data + link_.select_versions;
-  append_command(commands, {"INFO", "server", "persistence"});
-  append_command(commands, {"CLIENT", "ID"});
-  append_command(commands, {"CLIENT", "LIST", "TYPE", "normal"});
-  append_command(commands, {"GET", kStateKey});  // The next step reports an error of this one.
-  const bool may_lack_databases =
-      link_.server_database(link_.databases_max - 1) > link_.context.options.version_db;
-  if (may_lack_databases) {
-    append_command(commands, {"CONFIG", "GET", "databases"});
+  Pipeline ask;
+  ask.add_encoded(link_.select_data);
+  ask.add_encoded(link_.select_versions);
+  const auto info = ask.add({"INFO", "server", "persistence"});
+  const auto own_id = ask.add({"CLIENT", "ID"});
+  const auto clients = ask.add({"CLIENT", "LIST", "TYPE", "normal"});
+  const auto state = ask.add({"GET", kStateKey}, Pipeline::OnError::PassOn);  // It is read again.
+  std::optional<Pipeline::Slot> config;
+  if (link_.server_database(link_.databases_max - 1) > link_.context.options.version_db) {
+    config = ask.add({"CONFIG", "GET", "databases"}, Pipeline::OnError::PassOn);
   }
-  link_.session.send(commands);
-  link_.session.expect(may_lack_databases ? 7 : 6, {}, [this](Replies replies) {
-    if (!replies.is_lost && link_.accept({.all = replies.all.first(5)})) {
-      on_greeted({.all = replies.all.subspan(2)});
+  ask.run(link_, [=, this](const Pipeline::Answers& answers) {
+    if (answers && accept_greeting(answers[info], answers[own_id], answers.text(clients),
+                                   answers.text(state))) {
+      identify(databases_to_try(link_, config ? answers[*config] : ""));
     }
   });
 }
 
-void RedisIdentity::on_greeted(Replies replies) {
-  const std::string_view info = replies.next();
+bool RedisIdentity::accept_greeting(std::string_view info, std::string_view own_id,
+                                    std::string_view clients, std::string_view state) {
   const std::string_view version = resp::info_field(info, "redis_version");
   if (base::leading_number(version) < kRedisMajorMin) {
     link_.session.close("the server has version " + quote_reply(version) +
                         "; convergence needs Redis 7.0 or later, or Valkey");
-    return;
+    return false;
   }
   // A server reports no append-only file while it reads one, so its fsync settings are unknown.
   if (info_number(info, "loading") != 0) {
     link_.session.close("the server is starting; wait until it has loaded its data");
-    return;
+    return false;
   }
-  const Decimal own_id(resp::integer_of(replies.next()).value_or(0));
-  const std::string_view clients = resp::bulk_of(replies.next()).value_or("");
-  const auto earlier =
-      tenancy_.claim(own_id.text(), clients, resp::bulk_of(replies.next()).value_or(""));
+  auto earlier =
+      tenancy_.claim(Decimal(resp::integer_of(own_id).value_or(0)).text(), clients, state);
   if (!earlier) {
     link_.session.close(earlier.error().text());
-    return;
+    return false;
   }
+  earlier_connections_ = std::move(*earlier);
   gauge_.on_connected();
   gauge_.ask_for_fsync(info);
-  std::string commands;
-  append_command(commands, {"CLIENT", "SETNAME", tenancy_.name()});
-  for (const std::string& id : *earlier) {
-    append_command(commands, {"CLIENT", "KILL", "ID", id});
+  return true;
+}
+
+void RedisIdentity::identify(std::uint64_t databases) {
+  Pipeline ask;
+  ask.add({"CLIENT", "SETNAME", tenancy_.name()});
+  for (const std::string& id : earlier_connections_) {
+    ask.add({"CLIENT", "KILL", "ID", id});
   }
-  const std::size_t skipped = 1 + earlier->size();
-  append_command(commands, {"EVAL", kPermissionScript, "0", kPieceCommands});
-  append_command(commands, {"EVAL", kPermissionScript, "0", kNeededCommands});
-  append_neighbour_reads(commands, tenancy_.neighbours());
-  append_identity_reads(commands);
-  append_command(commands, {"HGETALL", kSavesKey});
-  append_command(commands, {"GET", kUnsettledKey});
-  append_command(commands, {"HGETALL", kHardStatesKey});
-  append_command(commands, {"HGETALL", kPendingKey});
-  append_command(commands, {"EVAL", kDatabaseCountScript, "0", link_.data_db_text,
-                            Decimal(databases_to_try(link_, replies)).text()});
-  append_command(commands, {"HGETALL", kDatabasesKey});
-  append_write_probe(commands);
+  const auto denied_pieces = ask.add({"EVAL", kPermissionScript, "0", kPieceCommands});
+  const auto denied = ask.add({"EVAL", kPermissionScript, "0", kNeededCommands});
+  const auto neighbours = ask.add_encoded(neighbour_read(tenancy_.neighbours()));
+  const auto info = add_identity_info(ask);
+  const auto state = ask.add({"GET", kStateKey});
+  const auto saves = ask.add({"HGETALL", kSavesKey});
+  const auto unsettled = ask.add({"GET", kUnsettledKey});
+  const auto hard_states = ask.add({"HGETALL", kHardStatesKey});
+  const auto pending = ask.add({"HGETALL", kPendingKey});
+  const auto count =
+      ask.add({"EVAL", kDatabaseCountScript, "0", link_.data_db_text, Decimal(databases).text()});
+  const auto used = ask.add({"HGETALL", kDatabasesKey});
+  const auto probe = add_write_probe(ask);
   gauge_.on_asked();
-  link_.session.send(commands);
-  link_.session.expect(skipped + 12, {}, [this, skipped](Replies identity) {
-    if (!identity.is_lost && link_.accept({.all = identity.all.first(skipped + 11)})) {
-      on_identified({.all = identity.all.subspan(skipped)});
+  ask.run(link_, [=, this](const Pipeline::Answers& answers) {
+    if (!answers || !accept_access(answers.text(denied), answers[neighbours]) ||
+        !accept_role(answers[info]) || !accept_format(answers.text(state))) {
+      return;
+    }
+    link_.copies_pieces = resp::bulk_of(answers[denied_pieces]) == "";
+    const std::size_t save_count = read_saves(answers[saves]);
+    add_unsettled_keys(answers[unsettled], link_.spoiled_keys);
+    if (!read_log_keys(answers[hard_states], answers[pending])) {
+      return;
+    }
+    read_databases(answers[count], answers[used]);
+    link_.has_seen_loss = link_.has_seen_loss || gauge_.may_hide_flush(answers[info]);
+    if (gauge_.measure(answers[info], answers[probe])) {
+      on_identified(answers[info], answers.text(state), save_count);
     }
   });
 }
 
-bool RedisIdentity::accept_access(Replies& replies) {
-  link_.copies_pieces = resp::bulk_of(replies.next()) == "";
-  if (const std::string_view denied = resp::bulk_of(replies.next()).value_or(""); !denied.empty()) {
+bool RedisIdentity::accept_access(std::string_view denied, std::string_view neighbours) {
+  if (!denied.empty()) {
     link_.session.close("the pool's user cannot run " + std::string(denied) +
                         "; allow these commands and the keys kvf:* with ACL SETUSER");
     return false;
   }
   std::vector<std::string_view> states;
-  resp::split_words(replies.next(), states);
+  resp::split_words(neighbours, states);
   const base::Result<void> alone = tenancy_.check_neighbours(states, link_.data_db);
   if (!alone) {
     link_.session.close(alone.error().text());
@@ -174,55 +185,48 @@ bool RedisIdentity::accept_access(Replies& replies) {
   return static_cast<bool>(alone);
 }
 
-void RedisIdentity::on_identified(Replies replies) {
-  if (!accept_access(replies)) {
-    return;
+bool RedisIdentity::accept_format(std::string_view state) {
+  if (state.empty() || static_cast<std::uint8_t>(state.front()) == kSavedStateFormat) {
+    return true;
   }
-  const std::string_view info = replies.next();
-  const std::string_view value = resp::bulk_of(replies.next()).value_or("");
-  if (!accept_role(info)) {
-    return;
-  }
-  if (!value.empty() && static_cast<std::uint8_t>(value.front()) != kSavedStateFormat) {
-    link_.session.close("the key kvf:state in database " + link_.version_db_text +
-                        " has an unknown format; upgrade kvferry, or empty that database");
-    return;
-  }
-  const std::size_t saves = read_saves(replies.next());
-  add_unsettled_keys(replies.next(), link_.spoiled_keys);
-  if (!read_log_keys(replies)) {
-    return;
-  }
-  read_databases(replies);
-  link_.has_seen_loss = link_.has_seen_loss || gauge_.may_hide_flush(info);
-  if (!gauge_.measure(info, replies.next())) {
-    return;
-  }
+  link_.session.close("the key kvf:state in database " + link_.version_db_text +
+                      " has an unknown format; upgrade kvferry, or empty that database");
+  return false;
+}
+
+OpeningFacts RedisIdentity::facts_of(const RedisState& saved, const RedisState& found) const {
+  // The counters start anew with each run. This process may know a later count than the key.
+  const std::uint64_t saved_flushes = saved.run_id == found.run_id ? saved.flushes : 0;
+  const std::uint64_t known_flushes =
+      state_key_.run_id() == found.run_id ? state_key_.flushes() : saved_flushes;
+  return {.has_intact_state = saved.is_intact,
+          .has_same_run_id = saved.run_id == found.run_id,
+          .shows_flush = shows_flush(known_flushes, found.flushes),
+          .has_foreign_records = saved.data_db != found.data_db || must_drop_records_,
+          .knows_of_loss = link_.has_seen_loss || !link_.spoiled_keys.empty()};
+}
+
+void RedisIdentity::on_identified(std::string_view info, std::string_view value,
+                                  std::size_t saves) {
   const RedisState saved =
       unwrap_state<RedisState>(value).value_or(RedisState{.data_db = link_.data_db});
   RedisState found{.run_id = std::string(resp::info_field(info, "run_id")),
                    .flushes = flushes_in(info),
                    .data_db = link_.data_db,
                    .state = saved.state};
-  const std::uint64_t saved_flushes = saved.run_id == found.run_id ? saved.flushes : 0;
-  const bool is_flushed =
-      shows_flush(state_key_.run_id() == found.run_id ? state_key_.flushes() : saved_flushes,
-                  found.flushes) ||
-      saved.data_db != found.data_db || must_drop_records_;
-  const bool shows_no_loss =
-      saved.is_intact && !is_flushed && !link_.has_seen_loss && link_.spoiled_keys.empty();
-  found.is_intact = shows_no_loss && saved.run_id == found.run_id;
+  const OpeningVerdict verdict = judge_opening(facts_of(saved, found));
+  const bool is_flushed = verdict == OpeningVerdict::Flushed;
+  const bool has_reloaded = verdict == OpeningVerdict::Reloaded;
+  found.is_intact = verdict == OpeningVerdict::Intact;
 
   const bool has_records =
       shows_records(info, link_, (value.empty() ? 0U : 1U) + (saves == 0 ? 0U : 1U));
-  // After a flush the records are dropped too, because they would pass for tombstones.
-  const bool drops_records = (has_records || !link_.slots.empty() || saves > 1) && is_flushed;
+  const bool drops_records = is_flushed && (has_records || !link_.slots.empty() || saves > 1);
   if (drops_records) {
     opening_.hard_states.clear();
     link_.slots.clear();
     pending_.clear();
   }
-  const bool has_reloaded = shows_no_loss && !found.is_intact;
   opening_ = {.state = saved.state,
               .is_intact = found.is_intact,
               .has_records = has_records && !is_flushed,
@@ -258,19 +262,19 @@ std::size_t RedisIdentity::read_saves(std::string_view reply) {
   return saves;
 }
 
-bool RedisIdentity::read_log_keys(Replies& replies) {
+bool RedisIdentity::read_log_keys(std::string_view hard_states, std::string_view pending) {
   opening_.hard_states.clear();
   link_.slots.clear();
   pending_.clear();
   std::vector<std::string_view> words;
-  bool is_sound = resp::split_words(replies.next(), words);
+  bool is_sound = resp::split_words(hard_states, words);
   for (std::size_t i = 0; is_sound && i + 1 < words.size(); i += 2) {
     StoredHardState& hard_state = opening_.hard_states.emplace_back();
     is_sound = base::read_number(words[i], hard_state.slot);
     hard_state.bytes = words[i + 1];
     link_.slots.insert(hard_state.slot);
   }
-  is_sound = is_sound && resp::split_words(replies.next(), words);
+  is_sound = is_sound && resp::split_words(pending, words);
   for (std::size_t i = 1; is_sound && i < words.size(); i += 2) {
     is_sound = read_pending(words[i], pending_);
   }
@@ -281,11 +285,11 @@ bool RedisIdentity::read_log_keys(Replies& replies) {
   return is_sound;
 }
 
-void RedisIdentity::read_databases(Replies& replies) {
-  link_.database_count = static_cast<std::uint32_t>(resp::integer_of(replies.next()).value_or(1));
+void RedisIdentity::read_databases(std::string_view count, std::string_view used) {
+  link_.database_count = static_cast<std::uint32_t>(resp::integer_of(count).value_or(1));
   link_.databases = {0};
   std::vector<std::string_view> words;
-  resp::split_words(replies.next(), words);
+  resp::split_words(used, words);
   for (std::size_t i = 0; i + 1 < words.size(); i += 2) {
     std::uint32_t database = 0;
     if (base::read_number(words[i], database) && words[i + 1] == link_.data_db_text &&
@@ -297,24 +301,27 @@ void RedisIdentity::read_databases(Replies& replies) {
 
 void RedisIdentity::settle(RedisState found, bool drops_records) {
   std::string value = wrap_state(found);
-  state_key_.send(drops_records ? "drop" : "open", value);
   std::vector<Record> spoiled;
   spoiled.reserve(link_.spoiled_keys.size());
   for (const std::string& key : link_.spoiled_keys) {
     spoiled.push_back({.key = key});
   }
+  std::string records;
+  append_forced_change(records, link_, pending_, false);
   std::string removal;
-  append_forced_change(removal, link_, pending_, false);
   append_forced_change(removal, link_, spoiled, true);
-  append_command(removal, {"DEL", kUnsettledKey, kPendingKey});
-  link_.session.send(removal);
-  link_.session.expect(
-      4, drops_records ? kRemoveAllTime : base::Seconds(0),
-      [this, identity = std::move(found), written = std::move(value)](Replies replies) {
-        if (link_.accept(replies)) {
-          finish_opening(identity, written, true);
-        }
-      });
+  Pipeline ask;
+  ask.add_encoded(state_key_.command(drops_records ? "drop" : "open", value));
+  ask.add_encoded(records);
+  ask.add_encoded(removal);
+  ask.add({"DEL", kUnsettledKey, kPendingKey});
+  const auto finish = [this, identity = std::move(found),
+                       written = std::move(value)](const Pipeline::Answers& answers) {
+    if (answers) {
+      finish_opening(identity, written, true);
+    }
+  };
+  ask.run(link_, finish, drops_records ? kRemoveAllTime : base::Seconds(0));
 }
 
 /// `is_settled` means that the state key, whose content is `value`, shows every known loss.
@@ -357,21 +364,21 @@ void RedisIdentity::check() {
     return;
   }
   wipes_at_check_ = link_.wipes;
-  std::string commands;
-  append_identity_reads(commands);
-  append_write_probe(commands);
+  Pipeline ask;
+  const auto info = add_identity_info(ask);
+  const auto state = ask.add({"GET", kStateKey});
+  const auto probe = add_write_probe(ask);
   gauge_.on_asked();
-  link_.session.send(commands);
-  link_.session.expect(3, {}, [this](Replies replies) {
+  ask.run(link_, [=, this](const Pipeline::Answers& answers) {
     is_checking_ = false;
-    if (!replies.is_lost && link_.accept({.all = replies.all.first(2)})) {
-      on_checked(replies);
+    if (answers) {
+      on_checked(answers[info], answers[state], answers[probe]);
     }
   });
 }
 
-void RedisIdentity::on_checked(Replies replies) {
-  const std::string_view info = replies.next();
+void RedisIdentity::on_checked(std::string_view info, std::string_view state,
+                               std::string_view probe) {
   // A wipe that was sent after this check has already been counted as a flush.
   if (!accept_role(info) || wipes_at_check_ != link_.wipes) {
     return;
@@ -381,8 +388,7 @@ void RedisIdentity::on_checked(Replies replies) {
   const bool has_restarted = resp::info_field(info, "run_id") != state_key_.run_id();
   const bool may_be_flushed = shows_flush(state_key_.flushes(), flushes) ||
                               (gauge_.was_reset(info) && gauge_.may_hide_flush(info));
-  if (has_restarted || may_be_flushed ||
-      resp::bulk_of(replies.next()) != state_key_.confirmed_value()) {
+  if (has_restarted || may_be_flushed || resp::bulk_of(state) != state_key_.confirmed_value()) {
     close_for_loss();
   } else if (evicts_by(info) != opening_.evicts) {
     // Nothing else brings back the keys whose versions the server has evicted.
@@ -393,7 +399,7 @@ void RedisIdentity::on_checked(Replies replies) {
   } else {
     gauge_.ask_for_fsync(info);
     state_key_.follow_flushes(flushes);
-    if (gauge_.measure(info, replies.next()) && was_read_only && link_.write_ban.empty()) {
+    if (gauge_.measure(info, probe) && was_read_only && link_.write_ban.empty()) {
       resume_writes();
     }
   }

@@ -4,7 +4,7 @@
 //
 // 1. Log in, list the server's clients, and check that no other node uses it (redis_tenancy.h).
 // 2. Name the connection, kill earlier ones of that name, then read the server's identity and the
-//    state key.
+//    state key, from which opening_verdict.h decides whether data is lost.
 // 3. Write the state key with that identity, write the records of pending keys, and remove records
 //    that can no longer be trusted.
 //
@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "core/base/delegate.h"
+#include "ring/stores/redis_identity/opening_verdict.h"
 #include "ring/stores/redis_identity/redis_gauge.h"
 #include "ring/stores/redis_identity/redis_state_key.h"
 #include "ring/stores/redis_identity/redis_tenancy.h"
@@ -50,18 +51,21 @@ class RedisIdentity {
   const std::string& format() const noexcept { return opening_.format; }
 
  private:
-  void on_greeted(Replies replies);
-  /// Closes the store and returns false if the user lacks a right, or another node has the data.
-  bool accept_access(Replies& replies);
-  void on_identified(Replies replies);
-  std::size_t read_saves(std::string_view reply);
-  /// Reads the hard states and the pending keys. Returns false if it closes the store.
-  bool read_log_keys(Replies& replies);
-  void read_databases(Replies& replies);
-  void close_for_loss();
-  void on_checked(Replies replies);
-  /// Closes the store and returns false if the server is a replica.
+  // Each of these closes the store if it returns false.
+  bool accept_greeting(std::string_view info, std::string_view own_id, std::string_view clients,
+                       std::string_view state);
+  bool accept_access(std::string_view denied, std::string_view neighbours);
   bool accept_role(std::string_view info);
+  bool accept_format(std::string_view state);
+  bool read_log_keys(std::string_view hard_states, std::string_view pending);
+
+  void identify(std::uint64_t databases);
+  std::size_t read_saves(std::string_view reply);
+  void read_databases(std::string_view count, std::string_view used);
+  OpeningFacts facts_of(const RedisState& saved, const RedisState& found) const;
+  void on_identified(std::string_view info, std::string_view value, std::size_t saves);
+  void close_for_loss();
+  void on_checked(std::string_view info, std::string_view state, std::string_view probe);
   void note_abilities(std::string_view info);
   void settle(RedisState found, bool drops_records);
   void finish_opening(const RedisState& found, std::string value, bool is_settled);
@@ -73,6 +77,7 @@ class RedisIdentity {
   RedisGauge gauge_;
   RedisStateKey state_key_;
   StoreOpening opening_;
+  std::vector<std::string> earlier_connections_;  // The ids that the opening has to kill.
   std::vector<Record> pending_;  // The records that the opening still has to write.
   bool is_checking_ = false;
   bool must_drop_records_ = false;

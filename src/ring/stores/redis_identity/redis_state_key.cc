@@ -42,17 +42,17 @@ void RedisStateKey::save(std::string_view state, Store::Done<StoreOutcome> done)
 }
 
 void RedisStateKey::check_wipe(Store::Done<FlushRefusals> done) {
-  std::string commands;
-  append_command(commands, {"EVAL", kPermissionScript, "0", "FLUSHDB ASYNC,FLUSHALL"});
-  append_write_probe(commands);
-  link_.session.send(commands);
-  link_.session.expect(2, {}, [this, finish = std::move(done)](Replies replies) mutable {
-    if (replies.is_lost || !link_.accept({.all = replies.all.first(1)})) {
+  Pipeline ask;
+  const auto rights = ask.add({"EVAL", kPermissionScript, "0", "FLUSHDB ASYNC,FLUSHALL"});
+  const auto write = add_write_probe(ask);
+  ask.run(link_, [this, rights, write,
+                  finish = std::move(done)](const Pipeline::Answers& answers) mutable {
+    if (!answers) {
       finish({});
       return;
     }
-    const std::string_view denied = resp::bulk_of(replies.next()).value_or("");
-    const std::string_view probe = replies.next();
+    const std::string_view denied = answers.text(rights);
+    const std::string_view probe = answers[write];
     FlushRefusals refusals{
         .outcome = StoreOutcome::Done,
         .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban)),
@@ -81,7 +81,7 @@ void RedisStateKey::store(std::string_view mode, std::string_view state,
                                             .data_db = link_.data_db,
                                             .is_intact = true,
                                             .state = std::string(state)});
-  send(mode, value);
+  link_.session.send(command(mode, value));
   link_.session.expect(
       1, {},
       [this, is_wipe = mode == "wipe", written = std::move(value), given = std::string(state),
@@ -113,20 +113,20 @@ void RedisStateKey::store(std::string_view mode, std::string_view state,
       });
 }
 
-void RedisStateKey::send(std::string_view mode, std::string_view value) {
+std::string RedisStateKey::command(std::string_view mode, std::string_view value) const {
   const std::initializer_list<std::string_view> words = {
       "EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value};
-  std::string command;
-  append_array_header(command, words.size() + link_.databases.size() - 1);
+  std::string out;
+  append_array_header(out, words.size() + link_.databases.size() - 1);
   for (const std::string_view word : words) {
-    append_bulk(command, word);
+    append_bulk(out, word);
   }
   for (const std::uint32_t database : link_.databases) {
     if (database != 0) {
-      append_bulk(command, Decimal(link_.server_database(database)).text());
+      append_bulk(out, Decimal(link_.server_database(database)).text());
     }
   }
-  link_.session.send(command);
+  return out;
 }
 
 }  // namespace kvferry::convergence

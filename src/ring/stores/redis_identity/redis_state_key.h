@@ -37,8 +37,8 @@ class RedisStateKey {
   void check_wipe(Store::Done<FlushRefusals> done);
   /// Removes all data and records, and then saves `state`.
   void wipe(std::string_view state, Store::Done<StoreOutcome> done);
-  /// Sends kStateScript with that mode. The caller must expect its reply.
-  void send(std::string_view mode, std::string_view value);
+  /// Returns the call of kStateScript with that mode.
+  std::string command(std::string_view mode, std::string_view value) const;
 
   /// These two give the identity for which the records are valid, once all commands sent so far
   /// have run. The run_id is empty while only the key can tell.
