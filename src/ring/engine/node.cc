@@ -148,7 +148,7 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
   if (status.tail) {
     status.tail->needs_purge = pressure.needs_purge();
     status.tail->saved_synced = anti_entropy.saved_synced();
-    status.tail->mark = context.members.traces().saved();
+    status.tail->mark = context.members.marks().saved();
     status.tail->ranges = logs.tails();
     status.tail->intact_outgoing = context.state.intact_outgoing();
   }

@@ -87,7 +87,8 @@ class Members {
   /// Returns null while discovery alone names the members.
   const std::shared_ptr<const Directory>& directory() const noexcept { return directory_; }
   const Notices& notices() const noexcept { return notices_; }
-  Traces& traces() noexcept { return traces_; }
+  StoreMarks& marks() noexcept { return marks_; }
+  const StoreMarks& marks() const noexcept { return marks_; }
   const Traces& traces() const noexcept { return traces_; }
   /// Records the mark that a member has announced in its status.
   void on_mark(NodeId member, const Mark& mark);
@@ -120,7 +121,8 @@ class Members {
 
   Context context_;
   Contacts contacts_;
-  Traces traces_{context_, contacts_};
+  StoreMarks marks_{context_};
+  Traces traces_{context_, contacts_, marks_};
   Identity identity_{context_, contacts_, traces_};
   Changes changes_;
   Notices notices_{context_, contacts_, identity_, changes_, traces_};

@@ -18,7 +18,7 @@ void Members::note_trace(const Hello& hello) {
 /// A later mark of the same process waits for the next save, or the members would make each other
 /// save forever.
 void Members::on_mark(NodeId member, const Mark& mark) {
-  if (traces_.note(member, mark)) {
+  if (marks_.note(member, mark)) {
     context_.host.save({});
     touch();
   }
@@ -61,7 +61,7 @@ void Members::give_up_history(const Hello& chosen) {
   context_.state = {.list = chosen.list, .held_address = state().held_address};
   context_.host.on_list();
   // With the chosen marks, the node refuses the members of its old history that have yet to yield.
-  traces_.set_seen(chosen.trace.value_or(HelloTrace()).chosen_marks);
+  marks_.set_seen(chosen.trace.value_or(HelloTrace()).chosen_marks);
   context_.host.empty_store();
   ++histories_given_up_;
 }

@@ -149,7 +149,7 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   if (answer->role == Role::Replaced) {
     return there(Kind::Replaced, kReplacedText);
   }
-  if (traces_.is_contradicted(*answer)) {
+  if (traces_.judge_decisions_of(*answer) == DecisionVerdict::Contradicted) {
     return there(Kind::ForeignStore, lone_decision_text(context_.facts.has_data));
   }
   return std::nullopt;

@@ -1,12 +1,11 @@
 // Traces: finds the members whose stores have another history than this node's, although they have
 // its ring id. Such a store is a copy that has run elsewhere, or one that was put back.
 //
-// Two members are in dispute if one's store lacks a mark that the other has seen (store_trace.h).
-// They then exchange nothing but hellos, so neither takes an entry, a flush, a list or a failover
-// from the other. A member that is in dispute with a majority is outvoted, and keeps its data.
+// It collects the facts from the hellos, counts each side's supporters, and keeps the verdicts of
+// history_verdict.h. Two members that it does not admit are "in dispute".
 //
 // Threads: that of the engine.
-// Lifetime: The Context and the Contacts must outlive it.
+// Lifetime: The arguments of the constructor must outlive it.
 #pragma once
 
 #include <cstdint>
@@ -19,29 +18,17 @@
 
 #include "ring/members/contacts.h"
 #include "ring/members/ports.h"
-#include "ring/model/node_state.h"
+#include "ring/members/store_marks.h"
 
 namespace kvferry::convergence::members {
 
 class Traces {
  public:
-  Traces(Context& context, const Contacts& contacts) noexcept
-      : context_(context), contacts_(contacts) {}
+  Traces(Context& context, const Contacts& contacts, StoreMarks& marks) noexcept
+      : context_(context), contacts_(contacts), marks_(marks) {}
 
-  /// Whether a store that opens again has the last state that it has confirmed to this process.
-  bool is_latest(const NodeState& stored) const;
-  /// `stored` is null unless the store has a state of this node.
+  /// As StoreMarks::on_store_opened().
   void on_store_opened(const NodeState* stored, bool is_intact);
-  /// Returns the trace for a state that is about to be saved. Its last mark is new.
-  StoreTrace next_trace();
-  void on_saved(const Mark& mark) noexcept { saved_ = mark; }
-  /// Returns the mark to announce, which is zero until this process has saved one.
-  const Mark& saved() const noexcept { return saved_; }
-  /// Records the mark that a member has announced, and returns whether it is from a new process.
-  bool note(NodeId member, const Mark& mark);
-  /// Replaces what this node has seen of its peers.
-  void set_seen(const std::vector<PeerMark>& marks);
-
   /// Takes in what a request or a reply says about this node's store.
   void on_hello(const Hello& hello);
   /// Whether the Hello can change the result of review().
@@ -52,13 +39,12 @@ class Traces {
   void extend(Hello& hello, NodeId receiver, const Hello* theirs) const;
 
   /// Whether this node must take nothing from the sender.
-  bool refuses(const Hello& hello) const;
-  /// Whether the sender alone has a list, a flush or a forced failover, no mark shows that its
-  /// store is of this history, and enough other members answer without that decision.
-  bool is_contradicted(const Hello& hello) const;
-  /// Whether this node must take nothing from the sender until a second member has its decisions.
-  /// Unlike a dispute, that needs no operator, because the others may only be late.
-  bool awaits_witness(const Hello& hello) const;
+  bool refuses(const Hello& hello) const { return judge(hello) == PeerVerdict::Refuse; }
+  /// Says whether this node may take the sender's list, flush or forced failover.
+  DecisionVerdict judge_decisions_of(const Hello& hello) const;
+  bool awaits_witness(const Hello& hello) const {
+    return judge_decisions_of(hello) != DecisionVerdict::Follow;
+  }
   /// Whether this store has the last mark that each member has seen of it, and one has seen a mark.
   bool is_last_seen_store() const;
   /// Whether a majority goes on without this node.
@@ -69,7 +55,9 @@ class Traces {
   const std::set<NodeId>& rivals() const noexcept { return rivals_; }
   /// Returns true once if the store was put back, so that the node must recover like one that has
   /// lost data.
-  bool take_rollback() noexcept { return std::exchange(is_rolled_back_, false) && is_intact(); }
+  bool take_rollback() noexcept {
+    return std::exchange(is_rolled_back_, false) && marks_.is_intact();
+  }
   /// Continues a sentence about a node in dispute. `is_self` tells which side that node is on.
   std::string describe_dispute(bool is_self) const;
 
@@ -80,45 +68,22 @@ class Traces {
   bool must_yield_to(const Hello& hello) const;
 
  private:
-  /// How a store relates to a mark that a peer has seen of it.
-  enum class Finding : std::uint8_t {
-    Has,     // Or nothing is proven.
-    Behind,  // The store is a snapshot of its last process. One peer's mark proves that.
-    Lacks,   // It was put back, or the peer has seen a copy of it.
-  };
-
-  static Finding search(const Stamp& mark, std::uint32_t process,
-                        const std::vector<Stamp>& earlier);
-  bool is_intact() const noexcept;
-  std::vector<PeerMark> list_seen() const;
-  Mark seen_of(const Hello& hello) const;
-  bool is_comparable(const Hello& hello) const;
-  Finding find_own(const Hello& hello) const;
-  bool lacks_seen_mark(const Hello& hello) const;
-  bool has_gone_another_way(const Hello& hello) const;
-  bool has_new_force(const Hello& hello) const;
-  bool is_unproven_force(const Hello& hello) const;
-  bool has_shown_mark(const Hello& hello) const;
-  bool has_lone_decision(const Hello& hello) const;
+  PeerFacts describe(const Hello& hello) const;
+  std::vector<PeerFacts> describe(const std::vector<const Hello*>& hellos) const;
+  OwnFacts own_facts() const;
+  PeerVerdict judge(const Hello& hello) const { return judge_peer(describe(hello), own_facts()); }
+  bool shares_majority(const HelloTrace& theirs) const;
+  /// Whether `other` has the decisions of `hello` independently.
+  bool is_witness(const Hello& other, const Hello& hello) const;
   bool awaits_answers() const;
-  bool objects_to(const Hello& hello) const;
-  bool has_evidence(const Hello& hello) const;
-  bool disputes(const Hello& hello) const;
-  bool has_enough_racks() const;
+  bool has_three_racks() const;
   std::vector<const Hello*> find_hellos() const;
   void count_supporters(const std::vector<const Hello*>& hellos);
   void review_forces(const std::vector<const Hello*>& hellos);
-  void review_recovery(const std::vector<const Hello*>& hellos);
-  void review_rollback(const std::vector<const Hello*>& hellos);
 
   Context& context_;
   const Contacts& contacts_;
-  std::uint32_t process_ = 0;   // It is set when the store first opens.
-  std::vector<Stamp> earlier_;  // As in HelloTrace.
-  /// That of a store that has opened intact and with data, or has recovered since.
-  Stamp intact_incarnation_;
-  Mark saved_;
-  std::map<NodeId, Mark> seen_;
+  StoreMarks& marks_;
 
   // As of the last review().
   std::set<NodeId> rivals_;

@@ -60,7 +60,7 @@ bool review_opening(const NodeState& stored, LocalStateHost& host, members::Memb
   const bool can_doubt = stored.tail || !opening.has_only_records;
   // Another volume may have taken the store's place while this process ran.
   opening.is_intact =
-      claims_all_writes && !has_lost_entries && can_doubt && members.traces().is_latest(stored);
+      claims_all_writes && !has_lost_entries && can_doubt && members.marks().is_latest(stored);
   // A server that may have been flushed need not have the data of its position.
   opening.has_reloaded = (opening.has_reloaded || has_lost_entries) && !opening.has_only_records;
   return has_lost_entries;
@@ -323,7 +323,7 @@ NodeState LocalState::stored_form() const {
   stored.roster = node_.roster.entries();
   stored.members = members_.state();
   if (stored.tail) {
-    stored.tail->trace = members_.traces().next_trace();
+    stored.tail->trace = members_.marks().next_trace();
   }
   return stored;
 }
@@ -358,8 +358,8 @@ void LocalState::write_state() {
 
 /// The peers learn of a process's first mark at once, and of later ones with the next status.
 void LocalState::on_marked(const Mark& mark) {
-  const bool is_first = members_.traces().saved().stamp.origin != mark.stamp.origin;
-  members_.traces().on_saved(mark);
+  const bool is_first = members_.marks().saved().stamp.origin != mark.stamp.origin;
+  members_.marks().on_saved(mark);
   if (is_first) {
     node_.announce();
   }

@@ -312,14 +312,14 @@ TEST_F(StoreTraces, AClonedHostStaysOutWithItsDataWhileTheOriginalIsUnreachable)
 
 TEST_F(StoreTraces, AStoreThatOpensAgainMustHaveTheLastSavedMark) {
   start(peer('b'), peer('c'));
-  Traces& traces = rig_.node.traces();
+  StoreMarks& marks = rig_.node.marks();
   NodeState older;
-  older.tail.emplace().trace = traces.next_trace();
+  older.tail.emplace().trace = marks.next_trace();
   NodeState saved;
-  saved.tail.emplace().trace = traces.next_trace();
-  traces.on_saved({kIncarnation, saved.tail->trace.own.back()});
-  EXPECT_TRUE(traces.is_latest(saved));
-  EXPECT_FALSE(traces.is_latest(older));
+  saved.tail.emplace().trace = marks.next_trace();
+  marks.on_saved({kIncarnation, saved.tail->trace.own.back()});
+  EXPECT_TRUE(marks.is_latest(saved));
+  EXPECT_FALSE(marks.is_latest(older));
 }
 
 }  // namespace
