@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <span>
 
+#include "core/base/check.h"
 #include "core/call/target.h"
 #include "ring/dynomite/decision.h"
 #include "ring/dynomite/failure.h"
@@ -26,10 +27,13 @@ class RingNodes {
   /// sets ReplyPart::failure when no store has replied (ring/dynomite/failure.h).
   virtual call::Target& target(std::uint32_t node, bool is_forward) = 0;
 
-  /// Offers PUBLISH, SPUBLISH or PUBSUB. Returns false if the coordinator must answer the call.
-  virtual bool take_pubsub(call::Call& /*call*/, const redis::Request& /*request*/) {
-    return false;
+  /// Answers PUBLISH, SPUBLISH or PUBSUB on a ring with convergence, which must override it.
+  virtual void publish(call::Call& /*call*/, const redis::Request& /*request*/) {
+    KVF_CHECK(false);
   }
+  /// Passes a PUBLISH on to the other nodes' stores. Without convergence, subscribers connect to
+  /// the stores, and the own store gives the reply.
+  virtual void relay_message(const call::Origin& /*origin*/, const redis::Request& /*request*/) {}
 
   /// Whether on_decided() should also be called for requests on which all replicas agree.
   virtual bool wants_each_decision() const { return false; }

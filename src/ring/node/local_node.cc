@@ -64,19 +64,17 @@ LocalNode::RingScope::RingScope(LocalNode& node, const RingPart& part, const Pee
   renew();
 }
 
-/// Without convergence, subscribers connect to the stores, and the own store gives the reply.
-bool LocalNode::RingScope::take_pubsub(call::Call& call, const redis::Request& request) {
-  if (node_.convergence_ != nullptr) {
-    node_.channels_.publish(call, request, audiences_);
-    return true;
-  }
-  if (request.command.id == redis::Id::Publish && !store_.is_refused(false) &&
-      !node_.epochs_.back()->plan->config.has_c_nodes) {
+void LocalNode::RingScope::publish(call::Call& call, const redis::Request& request) {
+  node_.channels_.publish(call, request, audiences_);
+}
+
+void LocalNode::RingScope::relay_message(const call::Origin& origin,
+                                         const redis::Request& request) {
+  if (!store_.is_refused(false) && !node_.epochs_.back()->plan->config.has_c_nodes) {
     for (Publisher::Audience* const audience : audiences_) {
-      audience->post(call.origin, request);
+      audience->post(origin, request);
     }
   }
-  return false;
 }
 
 call::Target& LocalNode::RingScope::target(std::uint32_t node, bool is_forward) {

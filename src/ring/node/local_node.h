@@ -133,7 +133,8 @@ class LocalNode final : private PeerNodeHost,
       return is_write ? for_writes_ : for_reads_;
     }
     call::Target& target(std::uint32_t node, bool is_forward) override;
-    bool take_pubsub(call::Call& call, const redis::Request& request) override;
+    void publish(call::Call& call, const redis::Request& request) override;
+    void relay_message(const call::Origin& origin, const redis::Request& request) override;
     bool wants_each_decision() const override { return node_.is_logging_decisions_; }
     void on_decided(const Decision& decision) override;
     /// Refreshes failures() after a link went up or down.

@@ -46,6 +46,13 @@ void refuse_apart(Call& call, const Request& request, bool gives_advice) {
   }
 }
 
+Action action_for(RequestPlan::Reach reach) {
+  if (reach == RequestPlan::Reach::Owners) {
+    return Action::SendByKeys;
+  }
+  return reach == RequestPlan::Reach::OwnStore ? Action::SendHome : Action::SendToAll;
+}
+
 using KeyBuffer = std::array<char, memcache::kDecodedKeyBytesMax>;
 
 /// Both forms of a key name one item, so the ring places a base64 key by what it encodes.
@@ -110,24 +117,29 @@ template <typename AnyRequest>
 Way Coordinator::place(const AnyRequest& request, const Site& site,
                        const Quorum::Terms& terms) const {
   return {.path = engine_ == nullptr ? Path::Direct : engine_->path_of(request, terms, site.bucket),
-          .is_placed = true,
           .site = site,
           .terms = terms};
 }
 
 Way Coordinator::classify(const Request& request, const LevelOverride& wanted) {
-  Way way;
   const std::size_t sole_key = request.command.sole_key;
-  if (sole_key != 0 && sole_key < request.args.size()) [[likely]] {
-    const Site site = site_of(request.args[sole_key]);
-    way = place(request, site, terms_at(request, site, wanted));
-  } else if (engine_ != nullptr) {
-    way.path = common_path(request, wanted);
+  const bool has_one_key = sole_key != 0 && sole_key < request.args.size();
+  const Site site = has_one_key ? site_of(request.args[sole_key]) : Site();
+  const RequestPlan plan = plan_request(request, levels_of(request.client_id, site).with(wanted));
+  Way way{.action = has_one_key ? Action::SendPlaced : action_for(plan.reach),
+          .wanted = wanted,
+          .site = site,
+          .terms = plan.terms};
+  if (engine_ == nullptr) {
+    return way;
   }
   if ((request.command.flags & redis::kPubSub) != 0) {
-    way.path = Path::Direct;  // A channel is no key, even where it is placed like one.
+    way.action = Action::Publish;  // A channel is no key, even where it is placed like one.
+    return way;
   }
-  way.wanted = wanted;
+  way.path = has_one_key ? engine_->path_of(request, plan.terms, site.bucket)
+                         : common_path(request, wanted);
+  way.action = engine_->action_of(request, way.path, way.action);
   return way;
 }
 
@@ -153,17 +165,19 @@ Path Coordinator::common_path(const Request& request, const LevelOverride& wante
 }
 
 Way Coordinator::classify(const memcache::Request& request, const LevelOverride& wanted) {
-  Way way;
   if (request.key_count == 1 && request.has_complete_value) [[likely]] {
     // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): written before it is read
     KeyBuffer buffer;
     const Site site = site_of(decoded_key(request, buffer));
-    way = place(request, site, memcache_terms(request, levels_at(site).with(wanted)));
-  } else if (engine_ != nullptr && request.key_count > 1) {
-    way.path = common_path(request, wanted);
+    return place(request, site, memcache_terms(request, levels_at(site).with(wanted)));
   }
-  way.wanted = wanted;
-  return way;
+  if (request.key_count > 1 && request.has_complete_value) {
+    return {.action = Action::SendByKeys,
+            .path = engine_ == nullptr ? Path::Direct : common_path(request, wanted),
+            .wanted = wanted};
+  }
+  return {.action = engine_ != nullptr && engine_->empties_stores(request) ? Action::Flush
+                                                                           : Action::SendHome};
 }
 
 Path Coordinator::common_path(const memcache::Request& request, const LevelOverride& wanted) const {
@@ -228,48 +242,55 @@ void Coordinator::send_released(Call& call, const Request& request, const LevelO
 }
 
 void Coordinator::dispatch(Call& call, const Request& request, const Way& way) {
-  if ((request.command.flags & redis::kPubSub) != 0 && nodes_.take_pubsub(call, request)) {
-    return;
+  if (engine_ == nullptr && request.command.id == redis::Id::Publish) {
+    nodes_.relay_message(call.origin, request);
   }
-  const bool concerns_keyspace =
-      request.database != 0 || request.command.has(redis::Trait::AllKeys);
-  if (engine_ != nullptr && concerns_keyspace &&
-      offer_keyspace_request(call, request, way.wanted)) {
-    return;
-  }
-  if (way.is_placed) [[likely]] {
-    if (shadow_ != nullptr) {
-      compare_with_shadow(request.args[request.command.sole_key], way.site);
-    }
-    send_placed(call, request, way);
-    return;
-  }
-  if (engine_ != nullptr && engine_->take_refused(call, request)) {
-    return;
-  }
-  const auto send_eval = [&](const Request& eval) { send_by_keys(call, eval, way); };
-  if (engine_ != nullptr && way.path == Path::Unversioned &&
-      engine_->take_unversioned_script(call, request, send_eval)) {
-    return;
-  }
-  switch (plan_request(request, levels_).reach) {
-    case RequestPlan::Reach::Owners:
+  KVF_DCHECK(engine_ != nullptr || way.action < Action::Publish);
+  switch (way.action) {
+    case Action::SendPlaced:
+      if (shadow_ != nullptr) {
+        compare_with_shadow(request.args[request.command.sole_key], way.site);
+      }
+      send_placed(call, request, way);
+      return;
+    case Action::SendByKeys:
+      if (engine_ != nullptr && way.path == Path::Unversioned) {
+        engine_->note_unversioned_script(request);
+      }
       send_by_keys(call, request, way);
       return;
-    case RequestPlan::Reach::OwnStore:
+    case Action::SendHome:
       quorum_.send_home(call, request);
       return;
-    case RequestPlan::Reach::AllNodes:
+    case Action::SendToAll:
       send_to_all(call, request);
       return;
+    case Action::Publish:
+      nodes_.publish(call, request);
+      return;
+    case Action::Refuse:
+      engine_->refuse(call, request);
+      return;
+    case Action::QueryKeys: {
+      // A scan must find what the level of the writes has promised to keep.
+      const Levels levels = levels_of(request.client_id, {}).with(way.wanted);
+      engine_->send_query(call, request, std::max(levels.read, levels.write));
+      return;
+    }
+    case Action::Flush:
+      engine_->flush(call, request.command.id == redis::Id::Flushall);
+      return;
+    case Action::FindScripts:
+      engine_->find_scripts(call, request);
+      return;
+    case Action::ChangeLibraries:
+      engine_->change_libraries(call, request);
+      return;
+    case Action::SendAsEval:
+      engine_->send_as_eval(call, request,
+                            [&](const Request& eval) { send_by_keys(call, eval, way); });
+      return;
   }
-}
-
-bool Coordinator::offer_keyspace_request(Call& call, const Request& request,
-                                         const LevelOverride& wanted) {
-  // A scan must find what the level of the writes has promised to keep.
-  const Levels levels = levels_of(request.client_id, {}).with(wanted);
-  return engine_->take_keyspace(call, request, std::max(levels.read, levels.write));
 }
 
 /// The client's next request may reach any node by another path, and must find a write done.
@@ -279,9 +300,7 @@ void Coordinator::send_to_all(Call& call, const Request& request) {
     quorum_.send_to_all(call, request, request.command.is_write());
     return;
   }
-  if (engine_->take_flush(call, request)) {
-    return;
-  }
+  engine_->note_script_command(request);
   // Only a range's leader runs a script. SCRIPT KILL therefore succeeds if it does on any node, and
   // SCRIPT FLUSH must have reached them all.
   if (request.command.merge == redis::Merge::FirstSuccess) {
@@ -295,10 +314,7 @@ void Coordinator::send_to_all(Call& call, const Request& request) {
 void Coordinator::send_by_keys(Call& call, const Request& request, const Way& way) {
   const auto send_whole = [&](const Site& site) {
     send_placed(call, request,
-                {.path = way.path,
-                 .is_placed = true,
-                 .site = site,
-                 .terms = terms_at(request, site, way.wanted)});
+                {.path = way.path, .site = site, .terms = terms_at(request, site, way.wanted)});
   };
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
@@ -380,16 +396,18 @@ void Coordinator::send(Call& call, const memcache::Request& request, const Level
 }
 
 void Coordinator::send_in_turn(Call& call, const memcache::Request& request, const Way& way) {
-  if (way.is_placed) [[likely]] {
+  if (way.action == Action::SendPlaced) [[likely]] {
     if (shadow_ != nullptr) {
       KeyBuffer buffer{};
       compare_with_shadow(decoded_key(request, buffer), way.site);
     }
     send_placed(call, request, way);
-  } else if (request.key_count > 1 && request.has_complete_value) {
+  } else if (way.action == Action::SendByKeys) {
     fanout::SplitGet::start(calls_, call, request,
                             std::make_unique<MemcachePart>(*this, way.wanted));
-  } else if (engine_ == nullptr || !engine_->take_flush(call, request)) {
+  } else if (way.action == Action::Flush) {
+    engine_->flush(call, false);
+  } else {
     call::answer(call, kKeylessLine, memcache::ReplyCode::Error);
   }
 }

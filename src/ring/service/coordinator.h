@@ -149,8 +149,6 @@ class Coordinator final : public call::Target,
   void send_released(call::Call& call, const redis::Request& request,
                      const LevelOverride& wanted) override;
   void dispatch(call::Call& call, const redis::Request& request, const Way& way);
-  bool offer_keyspace_request(call::Call& call, const redis::Request& request,
-                              const LevelOverride& wanted);
   void send_to_all(call::Call& call, const redis::Request& request);
   void send_by_keys(call::Call& call, const redis::Request& request, const Way& way);
   void send_together(call::Call& call, const redis::Request& request, const LevelOverride& wanted);

@@ -331,29 +331,67 @@ void EnginePath::send(call::Call& call, const memcache::Request& request, const 
   add_to_batch(call, kind, way, ring::counts_on_cas(request));
 }
 
-bool EnginePath::take_refused(call::Call& call, const redis::Request& request) {
-  const std::string_view refusal = module_refusal_of(request);
-  if (!refusal.empty()) {
-    ring::reject_redis(call, refusal);
+ring::Action EnginePath::action_of(const redis::Request& request, ring::Path path,
+                                   ring::Action plain) const {
+  using enum ring::Action;
+  const redis::Command& command = request.command;
+  if (request.database != 0 && !database_refusal(routing_.databases, request.database).empty()) {
+    return Refuse;
   }
-  return !refusal.empty() || take_catalog_command(call, request);
+  if (command.has(redis::Trait::AllKeys) && is_versioned() &&
+      (command.id == redis::Id::Scan || key_query_of(request))) {
+    return QueryKeys;
+  }
+  if (plain == SendPlaced) [[likely]] {
+    return plain;
+  }
+  if (!module_refusal_of(request).empty()) {
+    return Refuse;
+  }
+  if (plain == SendToAll && is_versioned() && is_flush(request)) {
+    return Flush;
+  }
+  const ScriptCatalog& scripts = hub_.scripts();
+  if (!scripts.has_servers) {
+    return plain;
+  }
+  if (command.id == redis::Id::ScriptExists) {
+    return FindScripts;
+  }
+  if (scripts.is_active && changes_libraries(request) && !scripts.forbids_listing) {
+    return ChangeLibraries;
+  }
+  const bool is_evalsha = command.id == redis::Id::Evalsha && request.args.size() >= 2;
+  return is_evalsha && path == ring::Path::Unversioned && is_versioned() ? SendAsEval : plain;
 }
 
-bool EnginePath::take_unversioned_script(call::Call& call, const redis::Request& request,
-                                         base::Callback<void(const redis::Request&)> send) {
+bool EnginePath::empties_stores(const memcache::Request& request) const {
+  return is_versioned() && is_flush(request);
+}
+
+void EnginePath::refuse(call::Call& call, const redis::Request& request) const {
+  const std::string_view refusal = database_refusal(routing_.databases, request.database);
+  ring::reject_redis(call, refusal.empty() ? module_refusal_of(request) : refusal);
+}
+
+void EnginePath::note_script_command(const redis::Request& request) {
+  note_scripts(request, hub_.scripts());
+}
+
+void EnginePath::note_unversioned_script(const redis::Request& request) {
+  if (hub_.scripts().has_servers) {
+    note_script_command(request);
+  }
+}
+
+void EnginePath::send_as_eval(call::Call& call, const redis::Request& request,
+                              base::Callback<void(const redis::Request&)> send) {
   ScriptCatalog& scripts = hub_.scripts();
-  if (!scripts.has_servers) {
-    return false;
-  }
-  note_scripts(request, scripts);
-  if (request.command.id != redis::Id::Evalsha || request.args.size() < 2 || !is_versioned()) {
-    return false;
-  }
   const std::optional<redis::ScriptDigest> digest = redis::ScriptDigest::parse(request.args[1]);
   const std::shared_ptr<const std::string> body = digest ? scripts.find(*digest) : nullptr;
   if (body == nullptr) {
     ring::reject_redis(call, "NOSCRIPT No matching script. Please use EVAL.");
-    return true;
+    return;
   }
   std::vector<std::string_view> words(request.args.begin(), request.args.end());
   words[0] = "EVAL";
@@ -367,38 +405,15 @@ bool EnginePath::take_unversioned_script(call::Call& call, const redis::Request&
         .version = request.version,
         .database = request.database,
         .client_id = request.client_id});
-  return true;
 }
 
-bool EnginePath::take_catalog_command(call::Call& call, const redis::Request& request) {
-  ScriptCatalog& scripts = hub_.scripts();
-  if (!scripts.has_servers) {
-    return false;
-  }
-  if (request.command.id == redis::Id::ScriptExists) {
-    call::answer(call, script_exists_reply(request, scripts), call::redis_reply_code('*', '1'));
-    return true;
-  }
-  if (!scripts.is_active || !changes_libraries(request) || scripts.forbids_listing) {
-    return false;
-  }
+void EnginePath::find_scripts(call::Call& call, const redis::Request& request) {
+  call::answer(call, script_exists_reply(request, hub_.scripts()),
+               call::redis_reply_code('*', '1'));
+}
+
+void EnginePath::change_libraries(call::Call& call, const redis::Request& request) {
   port_.run_keyless(call, {.kind = Operation::Kind::Update, .command = std::string(request.bytes)});
-  return true;
-}
-
-bool EnginePath::take_keyspace(call::Call& call, const redis::Request& request,
-                               ring::Consistency level) {
-  const std::string_view refusal = database_refusal(routing_.databases, request.database);
-  if (!refusal.empty() && (request.command.flags & redis::kPubSub) == 0) {
-    ring::reject_redis(call, refusal);
-    return true;
-  }
-  const bool is_query = is_versioned() && request.command.has(redis::Trait::AllKeys) &&
-                        (request.command.id == redis::Id::Scan || key_query_of(request));
-  if (is_query) {
-    send_query(call, request, level);
-  }
-  return is_query;
 }
 
 void EnginePath::send_query(call::Call& call, const redis::Request& request,
@@ -414,22 +429,8 @@ void EnginePath::send_query(call::Call& call, const redis::Request& request,
                            .command = encode(*query)});
 }
 
-bool EnginePath::take_flush(call::Call& call, const redis::Request& request) {
-  note_scripts(request, hub_.scripts());
-  if (!is_versioned() || !is_flush(request)) {
-    return false;
-  }
-  port_.run_keyless(call, {.kind = Operation::Kind::Flush,
-                           .is_flushall = request.command.id == redis::Id::Flushall});
-  return true;
-}
-
-bool EnginePath::take_flush(call::Call& call, const memcache::Request& request) {
-  if (!is_versioned() || !is_flush(request)) {
-    return false;
-  }
-  port_.run_keyless(call, {.kind = Operation::Kind::Flush});
-  return true;
+void EnginePath::flush(call::Call& call, bool is_flushall) {
+  port_.run_keyless(call, {.kind = Operation::Kind::Flush, .is_flushall = is_flushall});
 }
 
 }  // namespace kvferry::convergence

@@ -1,6 +1,6 @@
 // EnginePath: knows which requests of one ring need the engine, and sends them there.
 // The engine versions the ring's keys. A call that it has received must live until its reply, which
-// may come before the function returns. Each take function returns whether it has accepted `call`.
+// may come before the function returns.
 //
 // Threads: one worker.
 #pragma once
@@ -36,6 +36,9 @@ class EnginePath final : private call::ReplySink {
                      const ring::BucketType* bucket) const;
   ring::Path path_of(const memcache::Request& request, const ring::Quorum::Terms& terms,
                      const ring::BucketType* bucket) const;
+  /// Returns the action for a request that would get `plain` with `convergence: off`.
+  ring::Action action_of(const redis::Request& request, ring::Path path, ring::Action plain) const;
+  bool empties_stores(const memcache::Request& request) const;
   /// Whether a log now serves the keys of `bucket`, which may be null.
   bool has_log(const ring::BucketType* bucket) const;
 
@@ -51,17 +54,18 @@ class EnginePath final : private call::ReplySink {
   void send(call::Call& call, const memcache::Request& request, const ring::Way& way,
             call::Target& ring);
 
-  /// Takes a request that is refused wherever it would run, and answers it with the error.
-  bool take_refused(call::Call& call, const redis::Request& request);
-  /// Takes an EVALSHA with unversioned keys, and passes it to `send` as EVAL. A replica that lacks
-  /// the script would otherwise miss the write for good.
-  bool take_unversioned_script(call::Call& call, const redis::Request& request,
-                               base::Callback<void(const redis::Request&)> send);
-  /// Takes a request that concerns all keys of a database, or whose database the ring lacks.
-  bool take_keyspace(call::Call& call, const redis::Request& request, ring::Consistency level);
-  /// `request` has no key. It is taken if it empties the stores.
-  bool take_flush(call::Call& call, const redis::Request& request);
-  bool take_flush(call::Call& call, const memcache::Request& request);
+  // These carry out the actions of the same names.
+  void refuse(call::Call& call, const redis::Request& request) const;
+  void send_query(call::Call& call, const redis::Request& request, ring::Consistency level);
+  void flush(call::Call& call, bool is_flushall);
+  void find_scripts(call::Call& call, const redis::Request& request);
+  void change_libraries(call::Call& call, const redis::Request& request);
+  void send_as_eval(call::Call& call, const redis::Request& request,
+                    base::Callback<void(const redis::Request&)> send);
+
+  /// These keep the catalog of scripts current for requests that pass the engine by.
+  void note_script_command(const redis::Request& request);
+  void note_unversioned_script(const redis::Request& request);
 
   const DatabaseLimits& databases() const noexcept { return routing_.databases; }
   /// Whether a log can serve the keys of `bucket`, which may be null.
@@ -94,9 +98,6 @@ class EnginePath final : private call::ReplySink {
   /// Adds the keys and the command in request_ to a batch.
   void add_to_batch(call::Call& call, Operation::Kind kind, const ring::Way& way,
                     bool runs_alone = false);
-  void send_query(call::Call& call, const redis::Request& request, ring::Consistency level);
-  /// Takes SCRIPT EXISTS, and the commands that change function libraries.
-  bool take_catalog_command(call::Call& call, const redis::Request& request);
   void spread_script(const call::Origin& origin, std::string_view body, call::Target& ring);
   /// Discards the reply to spread_script().
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;

@@ -23,6 +23,22 @@ enum class Path : std::uint8_t {
   Mixed,        // Its parts differ, or are not all sent at once.
 };
 
+/// What the Coordinator does with a request.
+enum class Action : std::uint8_t {
+  SendPlaced,  // To the replicas of Way::site. It has one key, or is a part of a divided request.
+  SendByKeys,  // To the replicas of its keys, whole or divided.
+  SendHome,    // To this node's store. A memcached request without keys gets an error instead.
+  SendToAll,   // To the store of each node.
+  // The rest need `convergence: on`.
+  Publish,          // The nodes keep the subscribers.
+  Refuse,           // The ring lacks its database, or cannot replicate it.
+  QueryKeys,        // It concerns all keys of one database.
+  Flush,            // It empties all stores.
+  FindScripts,      // SCRIPT EXISTS, which the node answers from its catalog.
+  ChangeLibraries,  // The engine passes function libraries on to all nodes.
+  SendAsEval,  // An EVALSHA with unversioned keys, which a replica without the script would miss.
+};
+
 /// The owner group and the bucket type of a key.
 struct Site {
   std::uint32_t group = 0;
@@ -33,11 +49,10 @@ struct Site {
 };
 
 struct Way {
+  Action action = Action::SendPlaced;
   Path path = Path::Direct;  // It is always Direct with `convergence: off`.
   LevelOverride wanted{};    // The levels that the request has asked for.
-  /// Whether the next two fields are set. That is so for a request with one key, and for each part
-  /// of a divided one.
-  bool is_placed = false;
+  // These two only have a meaning with SendPlaced.
   Site site{};
   Quorum::Terms terms{};
 
