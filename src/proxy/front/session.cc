@@ -178,7 +178,7 @@ bool Session::is_waiting() const {
 
 /// Returns true if a long request has been consumed in part.
 bool Session::is_in_body() const {
-  return body_call_ != nullptr || (skip_left_ != 0 && watcher_ == nullptr) ||
+  return body_.call() != nullptr || (skip_left_ != 0 && watcher_ == nullptr) ||
          (resp_ != nullptr && resp_->is_in_request());
 }
 
@@ -190,15 +190,9 @@ void Session::end() {
   if (!is_parsing_) {
     carry_.clear();
   }
-  if (body_call_ != nullptr) {
-    Call& call = *forget_body();
-    body_left_ = 0;
-    if (call.body_sink != nullptr) {
-      call.body_sink->on_body_lost(call);
-      return;  // on_body_lost() has answered the call, which may have destroyed this session.
-    }
+  if (!lose_body()) {
+    release_if_done();
   }
-  release_if_done();
 }
 
 void Session::on_end() {
@@ -285,13 +279,7 @@ void Session::die(std::string_view reason, Farewell farewell) {
   }
   const bool was_parsing =
       std::exchange(is_parsing_, true);  // Keeps this alive while calls are answered below.
-  if (body_call_ != nullptr) {
-    Call& call = *forget_body();
-    body_left_ = 0;
-    if (call.body_sink != nullptr) {
-      call.body_sink->on_body_lost(call);
-    }
-  }
+  lose_body();
   if (resp_ != nullptr) {
     resp_->let_go();
   }

@@ -24,6 +24,7 @@
 #include "core/protocol/memcache/request_parser.h"
 #include "core/takeover/client_state.h"
 #include "proxy/front/binary_client.h"
+#include "proxy/front/body_stream.h"
 #include "proxy/front/connection_list.h"
 #include "proxy/front/output_room.h"
 #include "proxy/front/peer.h"
@@ -39,9 +40,6 @@ class RespClient;
 inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
 /// A client in a blocking command may send this much more. Then reading stops until the reply.
 inline constexpr std::size_t kWaitingBytesMax = std::size_t{1} << 20;
-/// This much of a streamed value must arrive to restart ServiceOptions::body_timeout, because a
-/// client that trickles bytes holds a backend connection as long as one that sends nothing.
-inline constexpr std::uint32_t kBodyProgressBytes = 16 * 1024;
 
 class Session final : public net::StreamHandler,
                       public SessionPort,
@@ -174,9 +172,7 @@ class Session final : public net::StreamHandler,
   void on_body_taken(call::Flow flow, std::size_t part_bytes);
   void on_body_begun();
   void await_body();
-  void await_body_after(std::size_t part_bytes);
-  void cancel_body_timer();
-  call::Call* forget_body();
+  bool lose_body();
   void on_body_late();
   bool guard_unfinished();
   void give_up_unfinished(std::string_view line);
@@ -265,22 +261,19 @@ class Session final : public net::StreamHandler,
   net::Task task_;
   std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
   std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
-  std::unique_ptr<net::Timer> body_timer_;   // Limits the wait for the rest of a request.
   std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
   std::unique_ptr<net::Timer> dump_timer_;   // Limits the silence after a refused key dump.
-  call::Call* body_call_ = nullptr;          // The call whose value is being streamed.
-  std::uint64_t body_left_ = 0;              // Its missing bytes, including the line end.
-  std::uint64_t skip_left_ = 0;              // Input bytes to discard.
-  std::size_t early_bytes_ = 0;              // Bytes of complete replies behind earlier ones.
-  std::unique_ptr<RespClient> resp_;         // Set for a Redis client.
-  std::unique_ptr<Watcher> watcher_;         // Set after `watch` or MONITOR.
+  BodyStream body_;
+  std::uint64_t skip_left_ = 0;       // Input bytes to discard.
+  std::size_t early_bytes_ = 0;       // Bytes of complete replies behind earlier ones.
+  std::unique_ptr<RespClient> resp_;  // Set for a Redis client.
+  std::unique_ptr<Watcher> watcher_;  // Set after `watch` or MONITOR.
   BinaryClient binary_{*this};
   PeerAddress peer_;
   call::ClientId client_id_;
   ConnectionEntry listed_;
   base::SteadyTime opened_at_;
   OutputRoom room_{kOutputWindowBytes};
-  std::uint32_t body_due_bytes_ = 0;  // The bytes that must arrive to restart body_timer_.
   std::uint32_t inflight_ = 0;
   std::uint32_t turn_requests_ = 0;
   Phase phase_ = Phase::Open;

@@ -93,7 +93,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
     skip_left_ -= part;
     return part;
   }
-  if (body_call_ != nullptr && wire_ != Wire::Resp) [[unlikely]] {
+  if (body_.call() != nullptr && wire_ != Wire::Resp) [[unlikely]] {
     return pass_body(bytes);
   }
   if (turn_requests_ >= service_.options_.requests_per_turn) {
@@ -165,19 +165,18 @@ std::size_t Session::consume_line(std::string_view bytes) {
 }
 
 std::size_t Session::pass_body(std::string_view bytes) {
-  const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(body_left_, bytes.size()));
-  body_left_ -= part;
-  Call& call = *body_call_;
+  const std::size_t part = body_.take(bytes.size());
+  Call& call = *body_.call();
   if (wire_ == Wire::Binary) {
     pass_binary_body(call, bytes.substr(0, part));
     return part;
   }
-  if (body_left_ == 0) {
+  if (body_.is_complete()) {
     // Later requests wait for this reply, because the body used another backend connection.
-    forget_body();
+    body_.end();
     hold(kBarrier);
   }
-  const Flow flow = call.body_sink->on_body(call, bytes.substr(0, part), body_left_ == 0);
+  const Flow flow = call.body_sink->on_body(call, bytes.substr(0, part), body_.is_complete());
   on_body_taken(flow, part);
   return part;
 }
@@ -185,74 +184,69 @@ std::size_t Session::pass_body(std::string_view bytes) {
 /// The target expects a line end behind a value, which a binary client does not send.
 void Session::pass_binary_body(Call& call, std::string_view bytes) {
   const Flow flow = call.body_sink->on_body(call, bytes, false);
-  if (body_call_ == nullptr || body_left_ != 0) {
+  if (body_.call() == nullptr || !body_.is_complete()) {
     on_body_taken(flow, bytes.size());
     return;
   }
-  forget_body();
+  body_.end();
   hold(kBarrier);
   call.body_sink->on_body(call, "\r\n", true);
 }
 
 /// Applies the target's back-pressure after a part of a body, or continues the body timeout.
 void Session::on_body_taken(Flow flow, std::size_t part_bytes) {
-  if (body_call_ == nullptr) {
+  if (body_.call() == nullptr) {
     return;  // The call is answered, or that was the last part.
   }
   if (flow == Flow::Pause) {
     hold(kBody);
-    body_timer_->cancel();  // The target causes this wait, not the client.
-  } else {
-    await_body_after(part_bytes);
+    body_.stop_waiting();  // The target causes this wait, not the client.
+  } else if (body_.makes_progress(part_bytes)) {
+    await_body();
   }
 }
 
 /// Restarts the timeout for the next bytes of the body.
 void Session::await_body() {
-  body_due_bytes_ = kBodyProgressBytes;
-  arm<&Session::on_body_late>(body_timer_, service_.options_.body_timeout);
-}
-
-void Session::await_body_after(std::size_t part_bytes) {
-  if (part_bytes >= body_due_bytes_) {
-    await_body();
-  } else {
-    body_due_bytes_ -= static_cast<std::uint32_t>(part_bytes);
-  }
+  body_.await(service_.context_.loop, service_.options_.body_timeout,
+              net::Timer::Callback::to<&Session::on_body_late>(this));
 }
 
 /// The rest of the body has no receiver, so the session reads and discards it.
 void Session::drop_rest_of_body() {
-  forget_body();
-  skip_left_ = std::exchange(body_left_, 0);
+  skip_left_ = body_.end();
   if (resp_ != nullptr) {
     resp_->drop_rest();
   }
 }
 
-void Session::cancel_body_timer() {
-  if (body_timer_ != nullptr) {
-    body_timer_->cancel();
+/// Tells the target that the rest of the body will not come. Returns whether that has answered the
+/// call, which may have destroyed this session.
+bool Session::lose_body() {
+  Call* const call = body_.call();
+  if (call == nullptr) {
+    return false;
   }
-}
-
-Call* Session::forget_body() {
-  cancel_body_timer();
-  return std::exchange(body_call_, nullptr);
+  body_.end();
+  if (call->body_sink == nullptr) {
+    return false;
+  }
+  call->body_sink->on_body_lost(*call);
+  return true;
 }
 
 /// Ends the session of a client that sends too slowly, because its body occupies a backend
 /// connection. No later request could be parsed without the rest of the body.
 void Session::on_body_late() {
-  if (phase_ != Phase::Open && body_call_ == nullptr) {
+  if (phase_ != Phase::Open && body_.call() == nullptr) {
     return;
   }
   service_.stats_->bodies_stalled.add(1);
-  if (body_call_ == nullptr) {
+  if (body_.call() == nullptr) {
     give_up_unfinished(kLateRequestLine);
     return;
   }
-  Call& call = *body_call_;
+  Call& call = *body_.call();
   if (wire_ == Wire::Binary && !call.is_passed) {
     binary_.report_late_value();
   } else if (call.quiet != call::Quiet::All && !call.is_passed) {
@@ -265,13 +259,13 @@ void Session::on_body_late() {
 /// Applies the body timeout to an incomplete buffered request if it is large, and so holds memory,
 /// or if it delays a drain. Returns false if the session ends for lack of memory.
 bool Session::guard_unfinished() {
-  if (body_call_ != nullptr) {
+  if (body_.call() != nullptr) {
     return true;
   }
   // RespClient enforces the limits on large Redis requests.
   const bool is_large = carry_.size() > call::kStreamBytesMin && wire_ != Wire::Resp;
   if (holds_ != 0 || !(is_large || is_draining_)) [[likely]] {
-    cancel_body_timer();
+    body_.stop_waiting();
     return true;
   }
   if (is_large && service_.context_.budget.is_exhausted()) {
@@ -410,20 +404,19 @@ bool Session::dispatch_streamed(const memcache::Request& request) {
 void Session::send_streamed(Call& call, const memcache::Request& request,
                             std::uint64_t body_bytes) {
   call.body_source = this;
-  body_call_ = &call;
-  body_left_ = body_bytes;
+  body_.begin(call, body_bytes);
   send(call, request);
   on_body_begun();
 }
 
 /// Starts the wait for a streamed body, once the head of its request has been sent.
 void Session::on_body_begun() {
-  if (body_call_ == nullptr) {
+  if (body_.call() == nullptr) {
     return;
   }
-  if (body_call_->body_waits) {
+  if (body_.call()->body_waits) {
     hold(kBody);
-    cancel_body_timer();
+    body_.stop_waiting();
   } else {
     await_body();
   }
@@ -472,14 +465,14 @@ void Session::answer_with(std::string_view bytes, ReplyCode code) {
 }
 
 void Session::resume_body(Call& call) {
-  if (&call == body_call_) {
+  if (&call == body_.call()) {
     await_body();
   }
   unhold(kBody);
 }
 
 void Session::discard_body(Call& call) {
-  if (body_call_ == &call) {
+  if (body_.call() == &call) {
     drop_rest_of_body();
     hold(kBarrier);
     unhold(kBody);

@@ -209,7 +209,7 @@ void Session::pop_front() {
   listed_.set_last_active(service_.context_.loop.now());
   --inflight_;
   service_.stats_->inflight.sub(1);
-  if (&call == body_call_) {
+  if (&call == body_.call()) {
     // The call was answered before its whole body arrived, so the rest is discarded.
     drop_rest_of_body();
     unhold(kBody);

@@ -162,7 +162,7 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
   Call& call = make_call(command.id);
   keep_brief(call, bytes.substr(0, run.size_bytes));
   call.body_source = &session_;
-  session_.body_call_ = &call;
+  session_.body_.begin(call);
   const std::size_t size_bytes = run.size_bytes;
   const redis::Request request{.command = command,
                                .args = run.args,
@@ -220,10 +220,10 @@ void RespClient::take_piece(std::string_view bytes, bool is_last) {
     }
     return;
   }
-  Call& call = *session_.body_call_;
+  Call& call = *session_.body_.call();
   if (is_last) {
     intake_ = Intake::Whole;
-    session_.forget_body();
+    session_.body_.end();
     session_.hold(Session::kBarrier);
   }
   const Flow flow = call.body_sink->on_body(call, bytes, is_last);
