@@ -243,6 +243,7 @@ class Service final : public net::AcceptHandler {
 
  private:
   friend class BinaryClient;
+  friend class ReplyQueue;
   friend class RespClient;
   friend class RespConnection;
   friend class Session;

@@ -8,7 +8,6 @@
 
 namespace kvferry::front {
 
-using call::Call;
 using takeover::ClientProtocol;
 
 namespace {
@@ -74,11 +73,6 @@ void Session::check_again() {
   }
 }
 
-void Session::write(std::string_view bytes) {
-  service_.stats_->bytes_sent.add(bytes.size());
-  stream_->write(bytes);
-}
-
 /// Returns true if the client waits for messages or log lines, and so may stay silent.
 bool Session::is_listening() const {
   return watcher_ != nullptr || (resp_ != nullptr && resp_->is_subscribed());
@@ -95,7 +89,7 @@ void Session::unhold(Hold reason) {
 }
 
 bool Session::hold_if_outstanding() {
-  if (queue_.empty()) {
+  if (replies_.empty()) {
     return false;
   }
   hold(kBarrier);
@@ -135,13 +129,11 @@ void Session::after_input() {
       (service_.options_.max_age.count() != 0 && end_if_aged())) {
     return;
   }
-  if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {
-    room_.reset();
-  }
-  if (stream_->output_bytes() > room_.bytes()) {
+  replies_.review_room();
+  if (replies_.is_out_of_room()) {
     hold(kOutput);
     guard_output();
-    watch_output();
+    replies_.watch_output();
   }
   listed_.set_state(state_after_input());
   update_reading();
@@ -259,6 +251,7 @@ void Session::die(std::string_view reason, Farewell farewell) {
     return;
   }
   phase_ = Phase::Dead;
+  replies_.close();
   watcher_.reset();
   if (resp_ != nullptr) {
     resp_->leave_hub();
@@ -269,10 +262,8 @@ void Session::die(std::string_view reason, Farewell farewell) {
     net::Stream::leave(std::move(stream_));
   }
   stream_.reset();
-  stall_timer_.reset();
   login_timer_.reset();
   dump_timer_.reset();
-  look_timer_.reset();
   task_.cancel();
   if (!is_parsing_) {
     carry_.clear();
@@ -283,32 +274,18 @@ void Session::die(std::string_view reason, Farewell farewell) {
   if (resp_ != nullptr) {
     resp_->let_go();
   }
-  discard_paused();
-  pass_stashes();  // Releases the calls that are already answered.
+  replies_.discard_all();
   is_parsing_ = was_parsing;
   release_if_done();
 }
 
-/// Makes the source of each paused reply discard the rest of it.
-void Session::discard_paused() {
-  // A source may answer at once and so change the queue, so the scan restarts after each.
-  for (Call* call = queue_.front(); call != nullptr;) {
-    if (std::exchange(call->is_paused, false)) {
-      call->source->discard(*call);
-      call = queue_.front();
-    } else {
-      call = call->next_at_owner;
-    }
-  }
-}
-
 void Session::release_if_done() {
-  if (!queue_.empty() || is_parsing_ || phase_ == Phase::Open) {
+  if (!replies_.empty() || is_parsing_ || phase_ == Phase::Open) {
     return;
   }
   if (phase_ == Phase::Ending) {
     if (stream_->output_bytes() != 0) {
-      arm_stall_timer();  // Limits the wait for a client that does not read.
+      replies_.arm_stall_timer();
     }
     stream_->close_after_output();
     return;
@@ -329,7 +306,7 @@ Session::Activity Session::activity() const {
   const bool awaits_events = is_listening() || is_waiting() || (holds_ & kHub) != 0 ||
                              (resp_ != nullptr && resp_->is_tied_to_process());
   return {.is_open = phase_ == Phase::Open,
-          .awaits_replies = !queue_.empty() && !(inflight_ == 1 && is_waiting()),
+          .awaits_replies = !replies_.empty() && !(replies_.size() == 1 && is_waiting()),
           .is_in_body = is_in_body(),
           .is_mid_exchange = is_mid_exchange(),
           .is_tied_to_process = awaits_events || is_draining_ || stream_->is_tls(),
@@ -358,6 +335,7 @@ takeover::ClientState Session::export_state() const {
 bool Session::import_state(const takeover::ClientState& state) {
   if (state.protocol == ClientProtocol::Resp2 || state.protocol == ClientProtocol::Resp3) {
     wire_ = Wire::Resp;
+    replies_.set_redis();
     resp_ = std::make_unique<RespClient>(*this);
     if (!resp_->import_state(state)) {
       return false;

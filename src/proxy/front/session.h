@@ -10,7 +10,6 @@
 // Threads:   It is used on one worker.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string_view>
@@ -26,8 +25,8 @@
 #include "proxy/front/binary_client.h"
 #include "proxy/front/body_stream.h"
 #include "proxy/front/connection_list.h"
-#include "proxy/front/output_room.h"
 #include "proxy/front/peer.h"
+#include "proxy/front/reply_queue.h"
 #include "proxy/front/service.h"
 #include "proxy/front/session_port.h"
 #include "proxy/front/watcher.h"
@@ -36,14 +35,13 @@ namespace kvferry::front {
 
 class RespClient;
 
-/// With this much unsent output, a client's requests wait and a streamed reply is paused.
-inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
 /// A client in a blocking command may send this much more. Then reading stops until the reply.
 inline constexpr std::size_t kWaitingBytesMax = std::size_t{1} << 20;
 
 class Session final : public net::StreamHandler,
                       public SessionPort,
                       public call::BodySource,
+                      private ReplyOwner,
                       public base::ListHook<SessionTag> {
  public:
   /// What a session is doing. All fields are false once its connection has closed.
@@ -80,7 +78,7 @@ class Session final : public net::StreamHandler,
   const PeerAddress& peer() const { return peer_; }
   bool is_counted() const { return is_counted_; }
   bool is_idle_since(base::SteadyTime time) const {
-    return queue_.empty() && listed_.last_active() < time && phase_ == Phase::Open &&
+    return replies_.empty() && listed_.last_active() < time && phase_ == Phase::Open &&
            !is_listening();
   }
 
@@ -102,7 +100,7 @@ class Session final : public net::StreamHandler,
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
-  void on_blocked(call::Call& call) override;
+  void on_blocked(call::Call& call) override { replies_.on_blocked(call); }
 
   // call::BodySource
   void resume_body(call::Call& call) override;
@@ -161,7 +159,17 @@ class Session final : public net::StreamHandler,
   bool accepts_output() const override {
     return phase_ == Phase::Open && stream_->output_bytes() <= kOutputWindowBytes;
   }
-  void write(std::string_view bytes) override;
+  void write(std::string_view bytes) override { replies_.write(bytes); }
+
+  // ReplyOwner
+  Input input() const override;
+  std::string_view cut_line() const override;
+  void on_call_ended(call::Call& call) override;
+  void on_answered() override;
+  void on_reply_paused(call::Call& call, bool is_front) override;
+  void on_room_grown() override { unhold(kOutput); }
+  void on_reply_broken() override { die("error", Farewell::SendOutput); }
+  void on_stalled() override;
 
   std::size_t consume(std::string_view bytes);
   std::size_t consume_one(std::string_view bytes);
@@ -193,24 +201,6 @@ class Session final : public net::StreamHandler,
   void refuse_before_login(const memcache::ParseFailure& failure);
   void refuse_memory(const memcache::Request& request);
 
-  call::Flow take_reply(call::Call& call, const call::ReplyPart& part);
-  call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
-  call::Flow on_early_reply(call::Call& call, const call::ReplyPart& part);
-  void keep(call::Call& call, std::string_view bytes);
-  void pass_stash(call::Call& call);
-  void pass_stash_whole(call::Call& call);
-  std::size_t output_window() const {
-    return is_spilling_ ? std::max(spill_bytes_max(), room_.bytes()) : room_.bytes();
-  }
-  void pop_front();
-  void pass_stashes();
-  bool hoards_memory() const;
-  bool hoards_early_replies() const;
-  void on_answered();
-  void resume_front();
-  void pause(call::Call& call);
-  void mark_paused(call::Call& call);
-
   /// Timers are created on first use, to keep an idle session small.
   template <auto Method>
   void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
@@ -228,44 +218,28 @@ class Session final : public net::StreamHandler,
   ConnectionState state_after_input() const;
   void update_reading();
   void guard_output();
-  void arm_stall_timer();
-  void watch_output();
-  void on_output_look();
-  std::size_t output_bytes_max() const;
-  std::size_t spill_bytes_max() const;
-  bool starts_spilling();
-  bool is_memory_above(std::size_t percent) const;
-  void discard_paused();
   bool is_in_body() const;
   bool is_input_over() const;
   bool is_waiting() const;
   void drop_rest_of_body();
-  std::string_view cut_line() const;
   bool end_if_ready();
   /// Selects what happens to output that has not been sent yet.
   enum class Farewell : std::uint8_t { DropOutput, SendOutput };
   void die(std::string_view reason, Farewell farewell = Farewell::DropOutput);
   void release_if_done();
-  void on_stalled();
-  std::size_t push(std::string_view bytes);
-  base::ByteChain& place_of_message(std::size_t bytes);
-  std::size_t unread_bytes() const;
   bool is_listening() const;
   bool is_mid_exchange() const;
   bool is_past_max_age() const;
 
   net::StreamPtr stream_;
-  base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
+  ReplyQueue replies_{*this, service_, stream_};
   memcache::RequestParser parser_;
   base::CarryBuffer carry_;
   net::Task task_;
-  std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
-  std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
   std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
   std::unique_ptr<net::Timer> dump_timer_;   // Limits the silence after a refused key dump.
   BodyStream body_;
   std::uint64_t skip_left_ = 0;       // Input bytes to discard.
-  std::size_t early_bytes_ = 0;       // Bytes of complete replies behind earlier ones.
   std::unique_ptr<RespClient> resp_;  // Set for a Redis client.
   std::unique_ptr<Watcher> watcher_;  // Set after `watch` or MONITOR.
   BinaryClient binary_{*this};
@@ -273,16 +247,13 @@ class Session final : public net::StreamHandler,
   call::ClientId client_id_;
   ConnectionEntry listed_;
   base::SteadyTime opened_at_;
-  OutputRoom room_{kOutputWindowBytes};
-  std::uint32_t inflight_ = 0;
   std::uint32_t turn_requests_ = 0;
   Phase phase_ = Phase::Open;
   Wire wire_ = Wire::Unknown;
   std::uint8_t holds_ = 0;
-  bool is_parsing_ = false;   // consume() is running, so the session must not be destroyed.
-  bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
-  bool has_ended_ = false;    // The client will send no more.
-  bool is_locked_ = false;    // The client has yet to authenticate.
+  bool is_parsing_ = false;  // consume() is running, so the session must not be destroyed.
+  bool has_ended_ = false;   // The client will send no more.
+  bool is_locked_ = false;   // The client has yet to authenticate.
   bool is_draining_ = false;
   bool has_lost_framing_ = false;  // It is closed because of input that could not be parsed.
   bool is_counted_;                // It counts against the client limits; a rejected one does not.

@@ -31,7 +31,7 @@ bool Session::is_past_max_age() const {
 }
 
 bool Session::end_if_aged() {
-  if (phase_ != Phase::Open || !queue_.empty() || !carry_.empty() || holds_ != 0 ||
+  if (phase_ != Phase::Open || !replies_.empty() || !carry_.empty() || holds_ != 0 ||
       !is_past_max_age()) {
     return false;
   }

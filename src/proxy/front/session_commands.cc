@@ -85,7 +85,7 @@ void Session::answer_locally(const memcache::Request& request) {
       break;
     case memcache::Command::Watch:
       watcher_ = Watcher::start_watch(*this, arguments_of(request),
-                                      /*is_pipelined=*/turn_requests_ > 1 || !queue_.empty());
+                                      /*is_pipelined=*/turn_requests_ > 1 || !replies_.empty());
       return;
     default:
       if (service_.options_.allows_admin && administer(request)) {

@@ -102,7 +102,7 @@ std::size_t Session::consume_one(std::string_view bytes) {
     service_.context_.loop.defer(task_);
     return 0;
   }
-  if (stream_->output_bytes() > room_.bytes()) [[unlikely]] {
+  if (replies_.is_out_of_room()) [[unlikely]] {
     hold(kOutput);  // The store answers at once, so one iteration could buffer 320 MiB.
     return 0;
   }
@@ -139,6 +139,7 @@ bool Session::begin_wire(char first) {
   if (const RespOptions& resp = service_.options_.resp;
       resp.is_served && !is_locked_ && !is_binary && (first == '*' || resp.is_only)) {
     wire_ = Wire::Resp;
+    replies_.set_redis();
     resp_ = std::make_unique<RespClient>(*this);
     resp_->begin();
     return true;
@@ -333,9 +334,7 @@ Call& Session::begin_call() {
   call.origin.started = service_.context_.loop.now();
   call.origin.client = client_id_;
   call.origin.client_fd = stream_->fd();
-  queue_.push_back(call);
-  ++inflight_;
-  service_.stats_->inflight.add(1);
+  replies_.add(call);
   return call;
 }
 
@@ -369,7 +368,7 @@ bool Session::dispatch(const memcache::Request& request) {
   } else if (is_sound(request)) [[likely]] {
     Call& call = make_call(request);
     send(call, request);
-    if (request.key_count > call::kGetWindowKeys && !queue_.empty()) [[unlikely]] {
+    if (request.key_count > call::kGetWindowKeys && !replies_.empty()) [[unlikely]] {
       hold(kBarrier);
     }
   }
@@ -378,7 +377,7 @@ bool Session::dispatch(const memcache::Request& request) {
 }
 
 void Session::hold_if_full() {
-  if (inflight_ >= service_.options_.inflight_max) {
+  if (replies_.size() >= service_.options_.inflight_max) {
     hold(kInflight);
   }
 }
@@ -452,16 +451,7 @@ void Session::refuse_memory(const memcache::Request& request) {
 
 void Session::answer_with(std::string_view bytes, ReplyCode code) {
   service_.stats_->replies[static_cast<std::size_t>(code)].add(1);
-  if (queue_.empty()) {
-    write(bytes);
-    return;
-  }
-  Call& call = service_.context_.calls.acquire();
-  call.stash.append(service_.context_.loop.blocks(), bytes);
-  call.is_done = true;
-  queue_.push_back(call);
-  ++inflight_;
-  service_.stats_->inflight.add(1);
+  replies_.add_answer(bytes);
 }
 
 void Session::resume_body(Call& call) {

@@ -100,7 +100,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
   ++session_.turn_requests_;
   dispatch(run.args, run.is_inline ? std::string_view{} : bytes.substr(0, run.size_bytes));
   session_.hold_if_full();
-  if (window_.is_full(session_.inflight_)) [[unlikely]] {
+  if (window_.is_full(session_.replies_.size())) [[unlikely]] {
     session_.hold(Session::kInflight);
   }
   was_put_off_ = std::exchange(is_put_off_, false);
@@ -263,7 +263,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   }
   window_.on_reply_part(part.bytes.size(), part.is_last);
   if (!part.is_last) {
-    return session_.take_reply(call, part);
+    return session_.replies_.take(call, part);
   }
   blocking_.on_reply(call);
   if (tracking_ != nullptr) [[unlikely]] {
@@ -299,7 +299,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   if (transaction_ != nullptr) [[unlikely]] {
     transaction_->on_reply(call, part);
   }
-  return session_.take_reply(call, part);
+  return session_.replies_.take(call, part);
 }
 
 bool RespClient::is_mid_exchange() const {

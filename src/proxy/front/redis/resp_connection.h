@@ -56,7 +56,7 @@ class RespConnection : public call::ReplySink {
   /// A target must stay valid while it is the override.
   void set_target(call::Target* target) { own_target_ = target; }
 
-  bool has_outstanding() const { return !session_.queue_.empty(); }
+  bool has_outstanding() const { return !session_.replies_.empty(); }
   /// Stops parsing until all outstanding requests are answered. Call it when later requests may use
   /// another backend connection than earlier ones.
   void hold_later_requests() {
@@ -101,7 +101,7 @@ class RespConnection : public call::ReplySink {
   virtual void reject(const redis::Command& command, std::string_view error) = 0;
   /// Passes on the reply to a call that the client did not request, without counting it.
   call::Flow pass_uncounted(call::Call& call, const call::ReplyPart& part) {
-    return session_.take_reply(call, part);
+    return session_.replies_.take(call, part);
   }
 
   /// Returns whether any client is running MONITOR.

@@ -61,7 +61,7 @@ class RespSubscriber::Ear final : public call::Subscriber {
     if (session_.phase_ != Session::Phase::Open || is_over_) [[unlikely]] {
       return;
     }
-    const std::size_t unread_bytes = session_.push(message.in(version_));
+    const std::size_t unread_bytes = session_.replies_.push(message.in(version_));
     if (unread_bytes >= kOutputLimitBytesMin) [[unlikely]] {
       is_over_ = !client_.may_get_more(unread_bytes);
     }

@@ -119,10 +119,10 @@ bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
 }
 
 void RespClient::on_output_timer() {
-  if (output_watch_->is_over || !may_get_more(session_.unread_bytes())) {
+  if (output_watch_->is_over || !may_get_more(session_.replies_.unread_bytes())) {
     stats().clients_over_limit.add(1);
     if (RedisHost* const host = worker().redis_host) {
-      host->on_output_limit(peer_text(session_.peer()), session_.unread_bytes());
+      host->on_output_limit(peer_text(session_.peer()), session_.replies_.unread_bytes());
     }
     session_.abort("output_limit");
   }

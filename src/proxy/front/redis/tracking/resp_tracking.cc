@@ -259,7 +259,7 @@ void RespClient::Tracking::run_task() {
 }
 
 void RespClient::Tracking::send_due() {
-  const call::Call* const oldest = client_.session_.queue_.front();
+  const call::Call* const oldest = client_.session_.replies_.oldest();
   const bool is_blocked = client_.blocking_.is_blocked();
   std::optional<base::SteadyTime> oldest_request;
   if (oldest != nullptr && !is_blocked) {

@@ -141,7 +141,7 @@ void RespClient::push_tracking_message(std::string_view message) {
   if (is_closed() || session_.stream_ == nullptr || is_over_limit) {
     return;
   }
-  if (const std::size_t unread_bytes = session_.push(message);
+  if (const std::size_t unread_bytes = session_.replies_.push(message);
       unread_bytes >= kOutputLimitBytesMin) {
     may_get_more(unread_bytes, /*is_pushed=*/true);
   }

@@ -1,0 +1,353 @@
+#include "proxy/front/reply_queue.h"
+
+#include <limits>
+#include <utility>
+
+namespace kvferry::front {
+
+using call::Call;
+using call::Flow;
+using call::ReplyPart;
+
+void ReplyQueue::add_answer(std::string_view bytes) {
+  if (queue_.empty()) {
+    write(bytes);
+    return;
+  }
+  Call& call = service_.context_.calls.acquire();
+  keep(call, bytes);
+  call.is_done = true;
+  add(call);
+}
+
+void ReplyQueue::pop_front() {
+  Call& call = *queue_.pop_front();
+  --size_;
+  service_.stats_->inflight.sub(1);
+  owner_.on_call_ended(call);
+  service_.context_.calls.release(call);
+}
+
+void ReplyQueue::close() {
+  is_closed_ = true;
+  stall_timer_.reset();
+  look_timer_.reset();
+}
+
+void ReplyQueue::on_drained() {
+  stall_timer_.reset();
+  if (look_timer_ != nullptr) {
+    look_timer_->cancel();
+  }
+  room_.reset();
+  is_spilling_ = false;
+}
+
+/// Timers are created on first use, to keep an idle session small.
+template <auto Method>
+void ReplyQueue::arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
+  if (timer == nullptr) {
+    timer = std::make_unique<net::Timer>(net::Timer::Callback::to<Method>(this));
+  }
+  net::Loop& loop = service_.context_.loop;
+  loop.timers().arm(*timer, loop.now() + delay);
+}
+
+/// Returns true if the client's unread output exceeds half of the memory limit. Pausing cannot
+/// prevent that for replies that arrive in one part, such as those of other nodes.
+bool ReplyQueue::hoards_memory() const {
+  const std::size_t unread = stream_->output_bytes();
+  if (unread <= 2 * call::kSpillBytesMax) [[likely]] {
+    return false;
+  }
+  const std::size_t limit = service_.context_.budget.limit_bytes();
+  return limit != 0 && unread > limit / 2;
+}
+
+/// Returns true if the replies that wait behind an earlier one use too much memory. Each has its
+/// own limit, but there may be a thousand. Together they may use one client's share of the memory,
+/// or only the limit of one reply while memory is short.
+bool ReplyQueue::hoards_early_replies() const {
+  if (early_bytes_ == 0) [[likely]] {
+    return false;
+  }
+  const bool is_short =
+      is_redis_ ? is_memory_above(kSpillMemoryPercent) : service_.context_.budget.is_exhausted();
+  return early_bytes_ > (is_short ? service_.options_.reply_buffer_bytes : output_bytes_max());
+}
+
+/// A Redis client with more of its pipeline waiting may not read before it has sent all of it.
+/// Its replies are buffered at once, because a pause would block the other clients of the link.
+bool ReplyQueue::starts_spilling() {
+  if (!is_redis_ || !owner_.input().has_unparsed_bytes ||
+      stream_->output_bytes() > spill_bytes_max()) {
+    return false;
+  }
+  is_spilling_ = true;
+  return true;
+}
+
+Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
+  const bool is_shown = !is_closed_ && !call.is_hidden;
+  if (!part.is_last) {
+    if (is_shown && !call.is_passed && !part.is_sure) {
+      keep(call, part.bytes);
+      pass_stash(call);
+    } else if (is_shown) {
+      pass_stash_whole(call);
+      write(part.bytes);
+    }
+    if (!is_closed_ && stream_->output_bytes() > output_window() && !starts_spilling()) {
+      call.is_paused = true;
+      owner_.on_reply_paused(call, true);
+      arm_stall_timer();
+      watch_output();
+      return Flow::Pause;
+    }
+    return Flow::Continue;
+  }
+  if (part.is_broken && is_shown &&
+      (call.is_passed || (part.bytes.starts_with("-UNBLOCKED") && owner_.input().is_draining))) {
+    pop_front();
+    // Close after the earlier replies, because a part of this one has already been sent, or because
+    // the client was blocked on a target that is stopping.
+    owner_.on_reply_broken();
+    return Flow::Continue;
+  }
+  if (is_shown && hoards_memory()) [[unlikely]] {
+    pop_front();
+    on_stalled();
+    return Flow::Continue;
+  }
+  if (is_shown) {
+    if (part.is_broken) {
+      call.stash.clear();
+    } else if (!call.stash.empty()) {
+      pass_stash_whole(call);
+    }
+    write(part.is_broken && part.bytes.empty() ? owner_.cut_line() : part.bytes);
+  }
+  pop_front();
+  pass_stashes();
+  owner_.on_answered();
+  return Flow::Continue;
+}
+
+Flow ReplyQueue::on_early_reply(Call& call, const ReplyPart& part) {
+  const bool is_shown = !is_closed_ && !call.is_hidden;
+  if (part.is_broken) {
+    call.stash.clear();
+  }
+  const std::string_view bytes =
+      part.is_broken && part.bytes.empty() ? owner_.cut_line() : part.bytes;
+  if (is_shown && part.is_last && call.stash.empty() && bytes.size() - 1 < call::Brief::kBytesMax) {
+    call.brief.keep(bytes);
+    call.has_brief_reply = true;
+  } else if (is_shown) {
+    keep(call, bytes);
+  }
+  if (part.is_last) {
+    call.is_done = true;
+    call.is_paused = false;  // Its source no longer refers to the call.
+    early_bytes_ += call.stash.size();
+  } else if (hoards_early_replies() ||
+             call.stash.size() >
+                 (is_spilling_ ? spill_bytes_max() : service_.options_.reply_buffer_bytes)) {
+    call.is_paused = true;
+    owner_.on_reply_paused(call, false);
+    return Flow::Pause;
+  }
+  return Flow::Continue;
+}
+
+void ReplyQueue::on_blocked(Call& call) {
+  if (is_closed_ || !call.is_paused) {
+    return;
+  }
+  if (&call != queue_.front()) {
+    if (hoards_early_replies()) {
+      on_stalled();  // It has used its buffer share, and the wait for earlier replies is unbounded.
+      return;
+    }
+    // The reply waits for earlier ones and not for the client, so buffer more of it, up to a limit.
+    if (call.stash.size() > spill_bytes_max()) {
+      return;
+    }
+  } else if (stream_->output_bytes() > spill_bytes_max() ||
+             service_.context_.budget.is_exhausted()) {
+    on_stalled();
+    return;
+  }
+  is_spilling_ = true;
+  call.is_paused = false;
+  call.source->resume(call);
+}
+
+void ReplyQueue::keep(Call& call, std::string_view bytes) {
+  call.stash.append(service_.context_.loop.blocks(), bytes);
+}
+
+/// Writes the buffered part of the oldest call's reply once it is complete or large. Until then, a
+/// reply that breaks off can still be replaced by an error line.
+void ReplyQueue::pass_stash(Call& call) {
+  if (call.is_done || call.stash.size() >= call::kStreamBytesMin) {
+    pass_stash_whole(call);
+  }
+}
+
+void ReplyQueue::pass_stash_whole(Call& call) {
+  call.is_passed = true;
+  if (call.stash.empty()) {
+    return;
+  }
+  service_.stats_->bytes_sent.add(call.stash.size());
+  stream_->output().splice(stream_->blocks(), call.stash);
+  stream_->mark_dirty();
+}
+
+void ReplyQueue::pass_stashes() {
+  while (Call* call = queue_.front()) {
+    if (call->is_done) {
+      // Local answers were never added to early_bytes_, hence the minimum.
+      early_bytes_ -= std::min(early_bytes_, call->stash.size());
+    }
+    if (is_closed_) {
+      call->stash.clear();
+    } else if (call->has_brief_reply) {
+      write(call->brief.text());
+    } else {
+      pass_stash(*call);
+    }
+    if (!call->is_done) {
+      resume_front();
+      return;
+    }
+    pop_front();
+  }
+}
+
+void ReplyQueue::resume_front() {
+  Call* call = queue_.front();
+  if (call == nullptr || !call->is_paused) {
+    return;
+  }
+  if (!is_closed_ && stream_->output_bytes() > output_window()) {
+    // The reply now waits for the client to read, so the stall timeout starts.
+    if (stall_timer_ == nullptr) {
+      arm_stall_timer();
+    }
+    return;
+  }
+  call->is_paused = false;
+  call->source->resume(*call);
+}
+
+void ReplyQueue::arm_stall_timer() {
+  arm<&ReplyQueue::on_stalled>(stall_timer_, service_.options_.stall_timeout);
+}
+
+/// The `owner_index` of a call that only buffers pushed messages behind a partly sent reply.
+constexpr std::uint32_t kMessagesIndex = std::numeric_limits<std::uint32_t>::max();
+
+/// Returns the buffer for a pushed message of `bytes`. That is the output, unless a reply has been
+/// sent in part and the message must wait behind it.
+base::ByteChain& ReplyQueue::place_of_message(std::size_t bytes) {
+  Call* const front = queue_.front();
+  if (front == nullptr || !front->is_passed) [[likely]] {
+    service_.stats_->bytes_sent.add(bytes);
+    stream_->mark_dirty();
+    return stream_->output();
+  }
+  Call* messages = front->next_at_owner;
+  if (messages == nullptr || messages->owner_index != kMessagesIndex) {
+    messages = &service_.context_.calls.acquire();
+    messages->owner_index = kMessagesIndex;
+    messages->is_done = true;
+    if (front->next_at_owner == nullptr) {
+      queue_.push_back(*messages);
+    } else {
+      messages->next_at_owner = front->next_at_owner;
+      front->next_at_owner = messages;
+    }
+    ++size_;
+    service_.stats_->inflight.add(1);
+  }
+  return messages->stash;
+}
+
+std::size_t ReplyQueue::push(std::string_view bytes) {
+  // This is usually the client's only output in this iteration, and append() starts a small block.
+  place_of_message(bytes.size()).append(stream_->blocks(), bytes);
+  return unread_bytes();
+}
+
+std::size_t ReplyQueue::unread_bytes() const {
+  const Call* const front = queue_.front();
+  const Call* const messages = front == nullptr ? nullptr : front->next_at_owner;
+  const bool has_messages = messages != nullptr && messages->owner_index == kMessagesIndex;
+  return stream_->output_bytes() + (has_messages ? messages->stash.size() : 0);
+}
+
+void ReplyQueue::watch_output() {
+  if (!is_redis_ || (look_timer_ != nullptr && look_timer_->is_armed())) {
+    return;
+  }
+  arm<&ReplyQueue::on_output_look>(look_timer_, kRoomLookInterval);
+}
+
+void ReplyQueue::on_output_look() {
+  const bool is_paused = !queue_.empty() && queue_.front()->is_paused;
+  const ReplyOwner::Input input = owner_.input();
+  if (!input.is_open || (!input.waits_for_room && !is_paused)) {
+    return;
+  }
+  const bool is_sending = input.has_unparsed_bytes || stream_->has_waiting_input();
+  const std::size_t bytes_max = is_memory_above(kRoomMemoryPercent) ? 0 : output_bytes_max();
+  if (room_.look(stream_->output_bytes(), is_sending, bytes_max)) {
+    if (stall_timer_ != nullptr) {
+      arm_stall_timer();  // The client is still sending, so it gets more time.
+    }
+    owner_.on_room_grown();
+    resume_front();
+  } else if (is_sending && room_.bytes() >= bytes_max && stall_timer_ == nullptr) {
+    arm_stall_timer();  // Its window cannot grow any further.
+  }
+  watch_output();
+}
+
+/// One client may hold a quarter of the memory for requests and replies.
+std::size_t ReplyQueue::output_bytes_max() const {
+  const std::size_t limit = service_.context_.budget.limit_bytes();
+  return limit == 0 ? kOutputRoomBytesMax : std::min(kOutputRoomBytesMax, limit / 4);
+}
+
+/// Returns how much output a client may buffer so that it does not block a shared link. Redis
+/// clients get more, because their values are large and a Redis server buffers whole replies too.
+std::size_t ReplyQueue::spill_bytes_max() const {
+  if (!is_redis_) {
+    return call::kSpillBytesMax;
+  }
+  return is_memory_above(kSpillMemoryPercent) ? kOutputWindowBytes
+                                              : std::max(call::kSpillBytesMax, output_bytes_max());
+}
+
+bool ReplyQueue::is_memory_above(std::size_t percent) const {
+  constexpr std::size_t kWhole = 100;
+  const base::MemoryBudget& budget = service_.context_.budget;
+  return budget.limit_bytes() != 0 && budget.used_bytes() > budget.limit_bytes() / kWhole * percent;
+}
+
+void ReplyQueue::discard_all() {
+  // A source may answer at once and so change the queue, so the scan restarts after each.
+  for (Call* call = queue_.front(); call != nullptr;) {
+    if (std::exchange(call->is_paused, false)) {
+      call->source->discard(*call);
+      call = queue_.front();
+    } else {
+      call = call->next_at_owner;
+    }
+  }
+  pass_stashes();
+}
+
+}  // namespace kvferry::front

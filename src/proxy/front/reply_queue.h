@@ -1,0 +1,149 @@
+// ReplyQueue: the outstanding calls of one session. It writes their replies in request order, and
+// pauses a reply's source while the client does not read.
+//
+// Lifetime: The arguments of the constructor must outlive it. A call into its ReplyOwner may
+// destroy it. Threads:  It is used on one worker.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "core/base/intrusive_list.h"
+#include "core/call/call.h"
+#include "core/net/stream.h"
+#include "core/net/timer.h"
+#include "proxy/front/output_room.h"
+#include "proxy/front/service.h"
+
+namespace kvferry::front {
+
+/// With this much unsent output, a client's requests wait and a streamed reply is paused.
+inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
+
+/// All that a ReplyQueue knows of its session.
+class ReplyOwner {
+ public:
+  struct Input {
+    bool is_open = false;  // The session may start further requests.
+    bool has_unparsed_bytes = false;
+    bool waits_for_room = false;  // It parses nothing, because the client does not read.
+    bool is_draining = false;
+  };
+
+  virtual Input input() const = 0;
+  /// Returns the error that replaces a reply which broke off before any of it was sent.
+  virtual std::string_view cut_line() const = 0;
+  /// The call has left the queue, and is released next.
+  virtual void on_call_ended(call::Call& call) = 0;
+  /// The oldest call has been answered, and so have the complete ones behind it.
+  virtual void on_answered() = 0;
+  virtual void on_reply_paused(call::Call& call, bool is_front) = 0;
+  virtual void on_room_grown() = 0;
+  /// The connection must close: after its output in the first case, and at once in the second.
+  virtual void on_reply_broken() = 0;
+  virtual void on_stalled() = 0;
+
+ protected:
+  ~ReplyOwner() = default;
+};
+
+class ReplyQueue {
+ public:
+  ReplyQueue(ReplyOwner& owner, Service& service, const net::StreamPtr& stream) noexcept
+      : owner_(owner), service_(service), stream_(stream) {}
+
+  /// A Redis client may buffer more output than a memcached client.
+  void set_redis() noexcept { is_redis_ = true; }
+  bool empty() const noexcept { return queue_.empty(); }
+  std::uint32_t size() const noexcept { return size_; }
+  /// Returns null if it is empty.
+  const call::Call* oldest() const noexcept { return queue_.front(); }
+
+  void add(call::Call& call) {
+    queue_.push_back(call);
+    ++size_;
+    service_.stats_->inflight.add(1);
+  }
+  /// Writes the session's own answer behind the outstanding replies.
+  void add_answer(std::string_view bytes);
+  /// Writes a part of the oldest call's reply, and buffers a part of any later one.
+  call::Flow take(call::Call& call, const call::ReplyPart& part) {
+    return &call == queue_.front() ? on_front_reply(call, part) : on_early_reply(call, part);
+  }
+  /// Writes at once, whatever is outstanding.
+  void write(std::string_view bytes) {
+    service_.stats_->bytes_sent.add(bytes.size());
+    stream_->write(bytes);
+  }
+  /// Writes a pushed message, and returns unread_bytes().
+  std::size_t push(std::string_view bytes);
+  std::size_t unread_bytes() const;
+
+  /// Whether the client has so much unread output that its requests must wait.
+  bool is_out_of_room() const { return stream_->output_bytes() > room_.bytes(); }
+  /// Takes back the room that a client has gained, if memory has become short.
+  void review_room() {
+    if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {
+      room_.reset();
+    }
+  }
+  /// Starts periodic checks of a Redis client that is not reading. It may be unable to read until
+  /// it has sent its whole pipeline, and then needs a larger window.
+  void watch_output();
+  /// Limits the wait for a client that does not read.
+  void arm_stall_timer();
+  /// The paused reply of `call` holds up the other clients of its source.
+  void on_blocked(call::Call& call);
+  /// The client has read its output. resume_front() must follow.
+  void on_drained();
+  /// Resumes the oldest call's paused reply if the output has room for it.
+  void resume_front();
+
+  /// From here on, replies are discarded and the stream may be null.
+  void close();
+  /// Discards the rest of each paused reply, and releases the calls that are answered.
+  void discard_all();
+
+ private:
+  call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
+  call::Flow on_early_reply(call::Call& call, const call::ReplyPart& part);
+  void keep(call::Call& call, std::string_view bytes);
+  void pass_stash(call::Call& call);
+  void pass_stash_whole(call::Call& call);
+  void pass_stashes();
+  void pop_front();
+  base::ByteChain& place_of_message(std::size_t bytes);
+
+  std::size_t output_window() const {
+    return is_spilling_ ? std::max(spill_bytes_max(), room_.bytes()) : room_.bytes();
+  }
+  std::size_t output_bytes_max() const;
+  std::size_t spill_bytes_max() const;
+  bool starts_spilling();
+  bool hoards_memory() const;
+  bool hoards_early_replies() const;
+  bool is_memory_above(std::size_t percent) const;
+
+  template <auto Method>
+  void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay);
+  void on_output_look();
+  void on_stalled() { owner_.on_stalled(); }
+
+  ReplyOwner& owner_;
+  Service& service_;
+  const net::StreamPtr& stream_;
+  base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
+  std::size_t early_bytes_ = 0;  // Bytes of complete replies behind earlier ones.
+  OutputRoom room_{kOutputWindowBytes};
+  std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
+  std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
+  std::uint32_t size_ = 0;
+  bool is_redis_ = false;
+  bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
+  bool is_closed_ = false;
+};
+
+}  // namespace kvferry::front
