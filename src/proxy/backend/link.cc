@@ -48,12 +48,12 @@ Link::Link(LinkHost& host, net::Loop& loop, Use use)
     : host_(host),
       loop_(loop),
       stats_(host.stats()),
+      dialer_(host.options().backoff_min, backoff_max(host.options())),
       is_timed_(use != Use::Pinned),
       use_(use),
       deadline_timer_(net::Timer::Callback::to<&Link::on_deadline>(this)),
       timer_(net::Timer::Callback::to<&Link::on_timer>(this)),
-      resume_task_(net::Task::Callback::to<&Link::continue_delivery>(this)),
-      backoff_(host.options().backoff_min, backoff_max(host.options())) {
+      resume_task_(net::Task::Callback::to<&Link::continue_delivery>(this)) {
   if (host.options().protocol == Protocol::Redis) {
     resp_ = std::make_unique<RespReader>();
   }
@@ -75,9 +75,9 @@ void Link::follow_options() {
   limits_.has_times = (limits_.reply + limits_.queue + limits_.stall).count() != 0;
   deadline_timer_.cancel();
   arm_deadline();
-  const bool is_waiting = phase_ == Phase::Down && timer_.is_armed();
-  if (backoff_.set_limits(options.backoff_min, backoff_max(options)) && is_waiting) {
-    loop_.timers().arm(timer_, loop_.now() + backoff_.wait(host_.random()));
+  const bool is_waiting = phase() == Phase::Down && timer_.is_armed();
+  if (dialer_.set_backoff_limits(options.backoff_min, backoff_max(options)) && is_waiting) {
+    loop_.timers().arm(timer_, loop_.now() + dialer_.backoff().wait(host_.random()));
   }
 }
 
@@ -101,11 +101,11 @@ Failure Link::explain(FailureKind refusal) const {
             .is_backend_behind = is_spared_ || is_late};
   }
   const bool is_of_attempt = refusal == FailureKind::Down || refusal == FailureKind::ConnectRefused;
-  if (is_of_attempt && lacked_descriptor_) {
+  if (is_of_attempt && dialer_.lacked_descriptor()) {
     return {.kind = FailureKind::ConnectRefused, .error = EMFILE};
   }
-  if (is_of_attempt && is_lockout(refusal_)) {
-    return handshake_failure(refusal_, {});
+  if (is_of_attempt && is_lockout(dialer_.refusal())) {
+    return handshake_failure(dialer_.refusal(), {});
   }
   return {.kind = refusal};
 }
@@ -123,30 +123,29 @@ std::uint32_t Link::now_ms() const {
 }
 
 std::optional<FailureKind> Link::prepare() {
-  if (phase_ == Phase::Idle) {
+  if (phase() == Phase::Idle) {
     check(Greeting::Step::Ping, resp_ != nullptr ? kRedisQuestion : kMemcacheQuestion);
     return std::nullopt;
   }
-  if (phase_ == Phase::Down && is_retired_) {
+  if (phase() == Phase::Down && is_retired_) {
     return FailureKind::Draining;
   }
-  if (is_lockout(refusal_) && host_.greeting().password.version() != password_version_) {
-    refusal_ = GreetingRefusal::None;
-    clear_backoff();  // The server has not seen the new password yet.
+  if (dialer_.takes_new_password(host_.greeting())) {
+    clear_backoff();
   }
-  if (backoff_.is_failing()) {
+  if (dialer_.backoff().is_failing()) {
     // After a failure, the link reconnects whether or not a request waits for it.
-    const bool may_wait = host_.awaits_return() && refusal_ != GreetingRefusal::NotInSync;
+    const bool may_wait = host_.awaits_return() && dialer_.refusal() != GreetingRefusal::NotInSync;
     return may_wait ? std::nullopt : std::optional(FailureKind::Down);
   }
-  if (phase_ == Phase::Down) {
+  if (phase() == Phase::Down) {
     if (!host_.address().is_set()) {
       return FailureKind::Unresolved;
     }
-    if (!awaits_turn_) {
+    if (!dialer_.awaits_turn()) {
       connect();
     }
-    if (phase_ == Phase::Down && !awaits_turn_ && !host_.awaits_return()) {
+    if (phase() == Phase::Down && !dialer_.awaits_turn() && !host_.awaits_return()) {
       return FailureKind::ConnectRefused;
     }
   }
@@ -164,7 +163,7 @@ void Link::commit(Call& call) {
   ++inflight_;
   stats_.requests.add(1);
   stats_.inflight.add(1);
-  if (phase_ == Phase::Up) [[likely]] {
+  if (phase() == Phase::Up) [[likely]] {
     stream_->mark_dirty();
   }
   if (limits_.has_times && !deadline_timer_.is_armed()) {
@@ -183,10 +182,9 @@ void Link::commit_upload(Call& call) {
 void Link::connect() {
   // Only shared links wait for connect_rate. The others connect at once, but still count against
   // it.
-  const base::Nanos wait =
-      std::exchange(awaits_turn_, false) ? base::Nanos(0) : host_.reserve_connection();
-  if (wait.count() != 0 && use_ == Use::Shared) {
-    awaits_turn_ = true;
+  const base::Nanos wait = dialer_.awaits_turn() ? base::Nanos(0) : host_.reserve_connection();
+  dialer_.set_awaits_turn(wait.count() != 0 && use_ == Use::Shared);
+  if (dialer_.awaits_turn()) {
     loop_.timers().arm(timer_, loop_.now() + wait);
     return;
   }
@@ -211,8 +209,6 @@ void Link::connect() {
   }
   // A paused upload resumes when its unsent bytes have fallen to half of the window.
   stream_->set_drain_notice(use_ == Use::Exclusive ? kUploadWindowBytes : 0);
-  phase_ = Phase::Connecting;
-  is_proven_ = false;
   owes_word_ = true;
   kept_from_ = answered_to_;
   greet();
@@ -222,12 +218,9 @@ void Link::connect() {
 /// The first bytes of a connection are those of the greeting, if there is one.
 void Link::greet() {
   const Greeting& greeting = host_.greeting();
-  steps_ = greeting.steps;
-  step_count_ = greeting.step_count;
-  step_ = 0;
-  password_version_ = greeting.password.version();
+  dialer_.on_dialed(greeting);
   ask(greeting.bytes());
-  if (checks_login_ && greeting.empty()) {
+  if (dialer_.checks_login() && greeting.empty()) {
     add_step(Greeting::Step::MemcachedCheck, kLoginCheck);
   }
   if (resp_ != nullptr && host_.awaits_return()) {
@@ -237,22 +230,22 @@ void Link::greet() {
 }
 
 void Link::add_step(Greeting::Step step, std::string_view question) {
-  steps_.at(step_count_++) = step;
+  dialer_.add_step(step);
   ask(question);
 }
 
 /// Checks that the server wants no login before it gets a `set` that resembles one. The check costs
 /// a round trip, so a link makes it only after it has seen such a request.
 void Link::guard_against_login(std::string_view request) {
-  if (checks_login_ || !host_.greeting().empty() || !resembles_memcached_login(request)) {
+  if (dialer_.checks_login() || !host_.greeting().empty() || !resembles_memcached_login(request)) {
     return;
   }
-  checks_login_ = true;
-  if (phase_ == Phase::Connecting && step_count_ == 0) {
+  dialer_.require_login_check();
+  if (phase() == Phase::Connecting && !dialer_.has_steps()) {
     add_step(Greeting::Step::MemcachedCheck, kLoginCheck);
-  } else if (phase_ == Phase::Up && inflight_ == 0) {
+  } else if (phase() == Phase::Up && inflight_ == 0) {
     check(Greeting::Step::MemcachedCheck, kLoginCheck);
-  } else if (phase_ == Phase::Up) {
+  } else if (phase() == Phase::Up) {
     output_ = &held_;  // The first reply to the calls in flight serves as the check.
   }
 }
@@ -268,10 +261,8 @@ void Link::send_held() {
 void Link::check(Greeting::Step step, std::string_view question) {
   stats_.links_up.sub(1);
   deadline_timer_.cancel();
-  phase_ = Phase::Connecting;
-  is_checking_ = true;
+  dialer_.on_check();
   output_ = &held_;
-  step_count_ = step_ = 0;
   obstacles_ |= kGreet;
   add_step(step, question);
   // Use at most half of the waiting call's timeout, so that there is time to reconnect.
@@ -288,17 +279,17 @@ void Link::ask(std::string_view bytes) {
 }
 
 void Link::preconnect() {
-  if (phase_ == Phase::Down && !backoff_.is_failing() && !is_retired_ && !awaits_turn_ &&
-      host_.address().is_set()) {
+  if (phase() == Phase::Down && !dialer_.backoff().is_failing() && !is_retired_ &&
+      !dialer_.awaits_turn() && host_.address().is_set()) {
     connect();
   }
 }
 
 void Link::clear_backoff() {
-  if (backoff_.is_failing() && phase_ == Phase::Down) {
-    backoff_.on_success();
+  if (dialer_.backoff().is_failing() && phase() == Phase::Down) {
+    dialer_.end_backoff();
     timer_.cancel();
-    awaits_turn_ = false;
+    dialer_.set_awaits_turn(false);
     if (!calls_.empty()) {
       preconnect();
     }
@@ -319,7 +310,7 @@ void Link::adopt_unsent(Link& from) {
     const std::uint64_t end = call->written_to;
     queue_again(*call, end - std::exchange(begin, end));
   }
-  if (phase_ == Phase::Up) {
+  if (phase() == Phase::Up) {
     stream_->mark_dirty();
   }
   preconnect();
@@ -331,17 +322,17 @@ void Link::adopt_unsent(Link& from) {
 void Link::keep_house() {
   const base::Millis idle_max = host_.options().idle_check;
   release_answered();
-  if (written_ != written_before_ || inflight_ != 0 || phase_ != Phase::Up) {
+  if (written_ != written_before_ || inflight_ != 0 || phase() != Phase::Up) {
     written_before_ = written_;
     idle_since_ = loop_.now();
   } else if (idle_max.count() != 0 && loop_.now() - idle_since_ >= idle_max) {
-    phase_ = Phase::Idle;
+    dialer_.on_idle();
   }
 }
 
 void Link::rest() {
   if (is_connected() && calls_.empty()) {
-    backoff_.on_success();
+    dialer_.end_backoff();
     close_stream();
   }
 }
@@ -350,7 +341,7 @@ void Link::retire() {
   is_retired_ = true;
   if (calls_.empty()) {
     close_stream();
-  } else if (phase_ == Phase::Down) {
+  } else if (phase() == Phase::Down) {
     shut(FailureKind::Draining);
   }
 }
@@ -369,8 +360,8 @@ bool Link::has_client(call::ClientId client) const {
 }
 
 void Link::on_connected() {
-  KVF_CHECK(phase_ == Phase::Connecting);
-  if (step_count_ == 0) {
+  KVF_CHECK(phase() == Phase::Connecting);
+  if (!dialer_.has_steps()) {
     on_up();
   } else {
     obstacles_ |= kGreet;
@@ -383,18 +374,16 @@ void Link::on_up() {
   for (const Call* call = host_.is_withheld() ? calls_.front() : nullptr; call != nullptr;
        call = call->next_at_target) {
     if (!call->origin.is_delete) {
-      backoff_.on_success();
+      dialer_.end_backoff();
       fail(Failure{.kind = FailureKind::Draining, .detail = kWithheld.detail});
       return;
     }
   }
   obstacles_ &= static_cast<std::uint8_t>(~kGreet);
   send_held();
-  phase_ = Phase::Up;
   idle_since_ = loop_.now();
   stats_.links_up.add(1);
-  if (!std::exchange(is_checking_, false)) {
-    connected_at_ = loop_.now();
+  if (dialer_.on_up(loop_.now())) {
     gauge_ = {};  // Reset the latency gauge, because the connection may lead to another server.
     stats_.connects.add(1);
   }
@@ -409,24 +398,24 @@ void Link::on_end() {
 }
 
 void Link::on_closed(int error) {
-  if (error == ECONNRESET && phase_ != Phase::Down) {
+  if (error == ECONNRESET && phase() != Phase::Down) {
     stats_.links_ended.add(1);
   }
   if (is_connected() && inflight_ == 0 && has_lasted()) {
     // The server has closed an idle connection. That is not a failure, and the next call
     // reconnects.
-    backoff_.on_success();
+    dialer_.end_backoff();
     close_stream();
     host_.on_link_lost(*this);
     host_.on_link_empty(*this);
     return;
   }
-  if (phase_ == Phase::Connecting && !is_checking_) {
+  if (phase() == Phase::Connecting && !dialer_.is_checking()) {
     fail(Failure{
         .kind = error == ETIMEDOUT ? FailureKind::ConnectTimeout : FailureKind::ConnectRefused,
         .error = error,
         .may_have_run = false});
-  } else if (phase_ != Phase::Down) {
+  } else if (phase() != Phase::Down) {
     fail(Failure{.kind = FailureKind::Closed, .error = error, .may_have_run = true});
   }
 }
@@ -445,7 +434,7 @@ QueueSample Link::queues() const {
 }
 
 bool Link::has_lasted() const {
-  return is_proven_ || loop_.now() - connected_at_ >= host_.options().backoff_max;
+  return dialer_.is_proven() || loop_.now() - dialer_.connected_at() >= host_.options().backoff_max;
 }
 
 void Link::close_stream() {
@@ -453,12 +442,12 @@ void Link::close_stream() {
     stats_.links_up.sub(1);
     held_.clear();  // Any held bytes belong to calls that have failed or timed out.
   }
-  phase_ = Phase::Down;
+  dialer_.on_closed();
   stream_.reset();
   timer_.cancel();
   deadline_timer_.cancel();
   resume_task_.cancel();
-  is_in_reply_ = is_passed_on_ = is_discarding_ = is_checking_ = awaits_turn_ = false;
+  is_in_reply_ = is_passed_on_ = is_discarding_ = false;
   obstacles_ = 0;
   parser_.start(memcache::ReplyKind::Line);
   if (resp_ != nullptr) {
@@ -487,7 +476,7 @@ Flow Link::on_body(Call& call, std::string_view bytes, bool is_last) {
     kept_from_ += kept_.size();
     kept_.clear();
   }
-  if (phase_ == Phase::Up) {
+  if (phase() == Phase::Up) {
     stream_->mark_dirty();
   }
   if (is_last) {

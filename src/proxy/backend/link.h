@@ -1,11 +1,7 @@
 // Link: one connection to a backend and the FIFO of calls that wait for its replies.
 // A call is one request in flight, its sink receives the reply, and a session is one client
 // connection.
-//
-//   Down --admit()/timer--> Connecting --greeted--> Up --unused for idle_check--> Idle
-//     ^  \<-- refused, timeout --/  ^                |                              |
-//     |                             \------------ check before the next use --------/
-//     \------------------ closed, malformed, silent for too long -------/
+// dialer.h has the phases of the connection.
 //
 // Replies are matched to calls by order alone. A call that times out receives a failure, and its
 // reply is discarded on arrival (late_replies.h). Malformed or unsolicited bytes close the link,
@@ -32,7 +28,6 @@
 // Threads:  one worker.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -47,7 +42,7 @@
 #include "core/net/stream.h"
 #include "core/net/timer.h"
 #include "core/protocol/memcache/reply_parser.h"
-#include "proxy/backend/backoff.h"
+#include "proxy/backend/dialer.h"
 #include "proxy/backend/failure_text.h"
 #include "proxy/backend/greeting.h"
 #include "proxy/backend/late_replies.h"
@@ -114,7 +109,7 @@ class LinkHost {
 
 class Link final : public net::StreamHandler, public call::ReplySource, public call::BodySink {
  public:
-  enum class Phase : std::uint8_t { Down, Connecting, Idle, Up };
+  using Phase = Dialer::Phase;
   enum class Use : std::uint8_t { Shared, Exclusive, Pinned };
 
   /// The value of Call::repeats that forbids a retry. It exceeds every valid `retries`.
@@ -129,7 +124,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
 
   /// Returns nothing if a call may be queued now, or else the reason. It connects if necessary.
   std::optional<FailureKind> admit() {
-    if (phase_ != Phase::Up) [[unlikely]] {
+    if (phase() != Phase::Up) [[unlikely]] {
       if (const auto refusal = prepare()) {
         return refusal;
       }
@@ -143,7 +138,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   Failure explain(FailureKind refusal) const;
   /// Must precede write() for a whole request that may be a memcached `set`.
   void screen(std::string_view request) {
-    if (phase_ != Phase::Up || !is_proven_) [[unlikely]] {
+    if (phase() != Phase::Up || !dialer_.is_proven()) [[unlikely]] {
       guard_against_login(request);
     }
   }
@@ -186,7 +181,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// waiting for their replies, unless a request is half sent, which ends the connection.
   void stop_sending();
 
-  Phase phase() const { return phase_; }
+  Phase phase() const { return dialer_.phase(); }
   Use use() const { return use_; }
   bool is_empty() const { return calls_.empty(); }
   bool is_retired() const { return is_retired_; }
@@ -252,7 +247,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
     bool is_known = false;   // Together the two are complete.
   };
 
-  bool is_connected() const { return phase_ >= Phase::Idle; }
+  bool is_connected() const { return dialer_.is_connected(); }
   /// Whether an open connection holds requests back until its first reply (guard_against_login()).
   bool is_holding() const { return is_connected() && output_ == &held_; }
   /// The part of admit() for links that are not Up.
@@ -276,7 +271,6 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   /// With `is_front_damaged`, the front call's reply was malformed, and that call is not retried.
   void fail(const Failure& failure, bool is_front_damaged = false);
   Remains take_remains();
-  void await_next_attempt(const Failure& failure);
   void keep_calls(CallFifo& calls, Remains& remains, std::uint64_t begin, bool is_front_spoilt);
   bool may_repeat(const call::Call& call, base::Effect effect);
   void queue_again(call::Call& call, std::uint64_t bytes);
@@ -336,6 +330,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   LinkHost& host_;
   net::Loop& loop_;
   BackendStats& stats_;
+  Dialer dialer_;
   net::StreamPtr stream_;
   base::ByteChain* output_ = &held_;  // Where write() goes: held_, or the output of stream_.
   CallFifo calls_;
@@ -346,23 +341,16 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::uint64_t answered_to_ = 0;  // Where the front call's request begins.
   std::uint64_t kept_from_ = 0;    // Where kept_ begins.
   std::uint32_t inflight_ = 0;
-  Phase phase_ = Phase::Down;
   std::uint8_t obstacles_ = 0;
   bool is_in_reply_ = false;    // A reply has begun and not ended.
   bool is_passed_on_ = false;   // A part of it has reached the front call's sink.
   bool is_discarding_ = false;  // The front call's sink has discarded its reply.
   bool owes_word_ = false;      // Call on_link_proven() when the next reply arrives.
-  bool is_proven_ = false;      // This connection has delivered a reply.
   bool is_delivering_ = false;
   bool is_retired_ = false;
-  bool is_checking_ = false;  // Connecting: the socket is open, and awaits the reply to a check.
   bool is_upload_paused_ = false;
   bool is_timed_;  // Its latency reflects the server, which a blocking command's does not.
   bool is_spared_ = false;
-  bool checks_login_ = false;       // Each connection to memcached begins with kLoginCheck.
-  bool lacked_descriptor_ = false;  // The cause of the last failure.
-  GreetingRefusal refusal_ = GreetingRefusal::None;  // The cause of the last failure.
-  bool awaits_turn_ = false;  // Down: timer_ waits for a slot under connect_rate.
   Use use_;
   net::Timer deadline_timer_;            // Of calls.
   base::ByteChain held_;                 // Requests that wait for the connection.
@@ -374,17 +362,10 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   base::CarryBuffer carry_;
   net::Timer timer_;  // Of the connection; see link_timers.cc.
   net::Task resume_task_;
-  Backoff backoff_;
-  base::SteadyTime connected_at_{};
   base::SteadyTime late_since_{};  // When timeouts were last reported to the host.
   base::SteadyTime idle_since_{};
   std::uint64_t written_before_ = 0;  // written_ at the last keep_house().
   call::Call* upload_ = nullptr;      // The call whose body is being sent.
-  // The steps of the running greeting or check, and the one whose reply comes next.
-  std::array<Greeting::Step, Greeting::kStepsMax> steps_{};
-  std::uint8_t step_count_ = 0;
-  std::uint8_t step_ = 0;
-  std::uint32_t password_version_ = 0;  // Of the password that the last greeting sent.
 };
 
 /// A paused link is reported as stalled after this.
@@ -396,7 +377,5 @@ inline constexpr base::Millis kRepeatedStallNotice{20};
 inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
 /// A longer request on an exclusive link is not kept, so it cannot follow a redirect.
 inline constexpr std::size_t kUploadKeptBytesMax = std::size_t{16} << 20;
-/// The shortest wait before reconnecting to a backend that has refused the credentials.
-inline constexpr base::Millis kCredentialsRetryMin{5000};
 
 }  // namespace kvferry::backend

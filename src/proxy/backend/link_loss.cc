@@ -24,12 +24,13 @@ using memcache::ReplyCode;
 void Link::fail(const Failure& failure, bool is_front_damaged) {
   // A rejected login is the server's failure, whereas a failed check only shows a stale connection.
   const bool is_rejected = resp_ == nullptr && is_lockout(failure.refusal);
-  const bool was_checking = is_checking_ && !is_rejected;
+  const bool was_checking = dialer_.is_checking() && !is_rejected;
   const bool was_usable = was_checking || (is_connected() && has_lasted() && !is_rejected);
-  checks_login_ = checks_login_ || is_rejected;
+  if (is_rejected) {
+    dialer_.require_login_check();
+  }
   const bool is_reply_cut = is_passed_on_ && is_in_reply_;
-  lacked_descriptor_ = failure.error == EMFILE;
-  refusal_ = failure.refusal;
+  dialer_.on_failed(failure);
   Remains remains = take_remains();
   const std::uint64_t begin = answered_to_;
   const std::uint64_t sent_to = remains.is_known ? begin + remains.sent.size() : written_;
@@ -41,7 +42,8 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   if (is_ours && was_usable) {
     host_.on_link_lost(*this);
   } else if (is_ours) {
-    await_next_attempt(failure);
+    loop_.timers().arm(timer_,
+                       loop_.now() + dialer_.back_off(host_.awaits_return(), host_.random()));
   }
   if (is_ours && !was_checking) {
     host_.on_link_failed(*this, failure);
@@ -56,7 +58,7 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   const bool is_declined =
       is_lockout(failure.refusal) || failure.refusal == GreetingRefusal::NotInSync;
   const bool has_future = is_ours && remains.is_known && !is_declined && host_.wants_reconnect() &&
-                          (!backoff_.is_failing() || host_.awaits_return());
+                          (!dialer_.backoff().is_failing() || host_.awaits_return());
   if (has_future && had_calls) {
     keep_calls(lost, remains, begin, is_reply_cut || is_front_damaged);
     if (!calls_.empty()) {
@@ -119,17 +121,6 @@ Link::Remains Link::take_remains() {
     remains.sent = take_all(kept_);
   }
   return remains;
-}
-
-void Link::await_next_attempt(const Failure& failure) {
-  // While calls wait for the server to return, retry at the shortest interval, so that the back-off
-  // adds no delay.
-  base::Millis wait = host_.awaits_return() ? backoff_.on_absence(host_.random())
-                                            : backoff_.on_failure(host_.random());
-  if (is_lockout(failure.refusal)) {
-    wait = std::max(wait, kCredentialsRetryMin);
-  }
-  loop_.timers().arm(timer_, loop_.now() + wait);
 }
 
 /// Requeues those of `calls` that can use the next connection, and leaves the others in `calls`.

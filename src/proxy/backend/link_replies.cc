@@ -80,7 +80,7 @@ std::size_t Link::deliver_memcache(std::string_view bytes) {
     }
     const ReplyChunk& chunk = parsed.value();
     taken += chunk.size_bytes;
-    if (!is_proven_ && chunk.is_first && is_memcached_login_error(rest)) [[unlikely]] {
+    if (!dialer_.is_proven() && chunk.is_first && is_memcached_login_error(rest)) [[unlikely]] {
       fail(handshake_failure(GreetingRefusal::Credentials, rest.substr(0, chunk.size_bytes)));
       return bytes.size();
     }
@@ -97,8 +97,7 @@ ReplyKind Link::other_reply_kind() const {
   if ((obstacles_ & kLate) != 0) {
     return late_->front().kind;
   }
-  return steps_.at(step_) == Greeting::Step::MemcachedCheck ? ReplyKind::Retrieval
-                                                            : ReplyKind::Line;
+  return dialer_.step() == Greeting::Step::MemcachedCheck ? ReplyKind::Retrieval : ReplyKind::Line;
 }
 
 void Link::fail_as_stray(std::string_view bytes) {
@@ -117,17 +116,17 @@ void Link::take_other(const ReplyChunk& chunk, std::string_view bytes) {
 
 void Link::take_greeting_reply(const ReplyChunk& chunk, std::string_view bytes) {
   if (chunk.is_first) {
-    const GreetingRefusal refusal = greeting_refusal(steps_.at(step_), bytes);
+    const GreetingRefusal refusal = greeting_refusal(dialer_.step(), bytes);
     if (refusal != GreetingRefusal::None) {
       fail(handshake_failure(refusal, bytes));
       return;
     }
-    if (steps_.at(step_) == Greeting::Step::Hello) {
+    if (dialer_.step() == Greeting::Step::Hello) {
       host_.on_version_told(!memcache::is_error(chunk.code));
     }
   }
   is_in_reply_ = !chunk.is_last;
-  if (chunk.is_last && ++step_ == step_count_) {
+  if (chunk.is_last && dialer_.on_step_answered()) {
     on_up();
   }
 }
@@ -193,7 +192,7 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
   }
   const Flow flow = call.sink->on_reply(
       call, ReplyPart{.bytes = bytes, .code = code, .is_first = is_first, .is_last = false});
-  if (flow == Flow::Pause && phase_ == Phase::Up) {
+  if (flow == Flow::Pause && phase() == Phase::Up) {
     obstacles_ |= kPaused;
     stream_->pause_reading();
     const bool has_stalled = resp_ != nullptr && use_ == Use::Shared && !is_timed_;
@@ -205,7 +204,7 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
 /// read the value as commands, and answer those too.
 void Link::check_step(memcache::Command command, ReplyCode code, std::string_view bytes) {
   if (memcache::has_value(command) &&
-      (code == ReplyCode::Error || code == ReplyCode::ClientError) && phase_ == Phase::Up) {
+      (code == ReplyCode::Error || code == ReplyCode::ClientError) && phase() == Phase::Up) {
     fail(Failure{.kind = FailureKind::BadReply,
                  .error = 0,
                  .may_have_run = true,
@@ -229,11 +228,10 @@ void Link::on_call_answered(Call& call) {
 
 void Link::on_sign_of_life() {
   owes_word_ = false;
-  is_proven_ = true;
+  dialer_.on_proven();
   if (is_holding()) {
     send_held();
   }
-  backoff_.on_success();
   host_.on_link_proven(*this);
 }
 
@@ -265,7 +263,7 @@ void Link::continue_delivery() {
   carry_.feed(loop_.blocks(), {}, [this](std::string_view view) { return deliver(view); });
   const bool is_cut = (obstacles_ & kCut) != 0;
   after_delivery();
-  if (!is_cut && phase_ == Phase::Up && !is_paused()) {
+  if (!is_cut && phase() == Phase::Up && !is_paused()) {
     stream_->resume_reading();
   }
   if (calls_.empty()) {

@@ -148,7 +148,7 @@ std::size_t Link::deliver_resp(std::string_view bytes) {
 /// Any other error is reported to the host, which may follow a redirect.
 bool Link::fail_if_refused(const Call& call, std::string_view error) {
   const GreetingRefusal refusal = connection_refusal(error);
-  if (refuses_connection(refusal, call, host_.options().redis, is_proven_)) {
+  if (refuses_connection(refusal, call, host_.options().redis, dialer_.is_proven())) {
     fail(handshake_failure(refusal, error));
     return true;
   }

@@ -17,15 +17,15 @@ using base::Millis;
 using call::Call;
 
 void Link::on_timer() {
-  switch (phase_) {
+  switch (phase()) {
     case Phase::Down:
-      if (refusal_ == GreetingRefusal::NotInSync && !awaits_turn_) {
+      if (dialer_.refusal() == GreetingRefusal::NotInSync && !dialer_.awaits_turn()) {
         // End the back-off, because the server may have become a primary. The link reconnects only
         // when a call needs it.
-        backoff_.on_success();
+        dialer_.end_backoff();
       } else if (!is_retired_ && host_.wants_reconnect()) {
         connect();
-      } else if (awaits_turn_) {
+      } else if (dialer_.awaits_turn()) {
         shut(FailureKind::Draining);  // The backend was taken out of use meanwhile.
       }
       return;
@@ -60,7 +60,7 @@ Millis Link::debt_age() const {
   if (!is_late && calls_.empty()) {
     return Millis(0);
   }
-  const auto here = std::chrono::duration_cast<Millis>(loop_.now() - connected_at_);
+  const auto here = std::chrono::duration_cast<Millis>(loop_.now() - dialer_.connected_at());
   return std::min(age(is_late ? late_->front().sent_at_ms : calls_.front()->sent_at_ms), here);
 }
 
@@ -142,7 +142,7 @@ void Link::expire_replies() {
     return;
   }
   const auto is_late = [this] {
-    return phase_ == Phase::Up && !calls_.empty() && limits_.reply.count() != 0 &&
+    return phase() == Phase::Up && !calls_.empty() && limits_.reply.count() != 0 &&
            age(calls_.front()->sent_at_ms) >= limits_.reply;
   };
   if (is_late()) {
