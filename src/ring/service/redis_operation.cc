@@ -11,6 +11,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
@@ -40,11 +41,14 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
     time = args[2];
     set.value = args[3];
   } else if (command.id == redis::Id::Set && args.size() == 5) {
-    const auto is = [&](std::string_view word) { return resp::is_word(args[3], word); };
-    is_seconds = is("ex") || is("exat");
-    set.is_relative = is("ex") || is("px");
+    const redis::SetOptions options = redis::set_options_of(args);
+    if (!options.is_plain() || !options.form) {
+      return std::nullopt;
+    }
+    is_seconds = options.form->is_in_seconds;
+    set.is_relative = options.form->is_relative;
     set.value = args[2];
-    time = is_seconds || is("px") || is("pxat") ? args[4] : std::string_view();
+    time = args[options.expiry_at];
   }
   const std::int64_t unit = is_seconds ? kMsPerSecond : 1;
   if (!resp::read_integer(time, set.ms) || set.ms <= 0 ||

@@ -12,6 +12,7 @@
 #include "core/base/line_end.h"
 #include "core/protocol/memcache/number.h"
 #include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
@@ -51,10 +52,15 @@ std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::si
   if (is(0, "xclaim")) {
     return at > 4 && is(at - 1, "time") ? kMillisPerSecond : 0;
   }
-  const bool is_string_option = (is(0, "set") && at > 3) || (is(0, "getex") && at > 2);
-  const bool is_field_option =
-      (is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields");
-  const bool is_option = is_string_option || is_field_option;
+  if (is(0, "set") || is(0, "getex")) {
+    const redis::SetOptions options =
+        is(0, "set") ? redis::set_options_of(words) : redis::getex_options_of(words);
+    if (!options.form || options.form->is_relative || options.expiry_at != at) {
+      return 0;
+    }
+    return options.form->is_in_seconds ? 1 : kMillisPerSecond;
+  }
+  const bool is_option = (is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields");
   if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {
     return 1;
   }

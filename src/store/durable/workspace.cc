@@ -13,6 +13,7 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/selection.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/integer.h"
 #include "store/durable/keyspace_commands.h"
 
@@ -33,13 +34,11 @@ constexpr resp::ParserLimits kWholeRedisCommands{
 constexpr std::string_view kNotRunError = "ERR kvferry: the command was not run";
 
 bool is_overwrite(const redis::Command& command, std::span<const std::string_view> args) {
-  constexpr std::array<std::string_view, 4> kTimeOptions = {"ex", "px", "exat", "pxat"};
   if (command.id != redis::Id::Set) {
     return command.id == redis::Id::Setex || command.id == redis::Id::Psetex ||
            command.id == redis::Id::Mset;
   }
-  const auto is_option = [args](std::string_view name) { return resp::is_word(args[3], name); };
-  return args.size() == 3 || (args.size() == 5 && std::ranges::any_of(kTimeOptions, is_option));
+  return redis::set_options_of(args).is_plain();
 }
 
 Scratch::Need need_of(const redis::Command& command, std::span<const std::string_view> args) {
@@ -179,9 +178,11 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
       return true;
     }
     case redis::Id::Set: {
-      const bool is_simple =
-          args.size() == 3 || (args.size() == 5 && resp::is_word(args[3], "pxat") &&
-                               resp::read_integer(args[4], number) && number > now_ms());
+      const redis::SetOptions options = redis::set_options_of(args);
+      const bool has_future_millis =
+          options.form == redis::ExpiryForm{.is_in_seconds = false, .is_relative = false} &&
+          resp::read_integer(args[options.expiry_at], number) && number > now_ms();
+      const bool is_simple = options.is_plain() && (!options.form || has_future_millis);
       if (!is_simple || !put_item(keys_[0], {.value = args[2], .expiry_ms = number}) ||
           has_fault()) {
         return false;

@@ -12,6 +12,7 @@
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/key_spec.h"
 #include "core/protocol/redis_commands/packed_word.h"
+#include "core/protocol/redis_commands/set_options.h"
 
 namespace kvferry::redis {
 namespace {
@@ -23,9 +24,6 @@ struct KnownOption {
   std::size_t value_count = 0;
 };
 
-/// The options with which SET does not depend on the stored value.
-constexpr KnownOption kPlainSetOptions[] = {
-    {"EX", 1}, {"PX", 1}, {"EXAT", 1}, {"PXAT", 1}, {"KEEPTTL"}};
 /// The options with which SORT and GEORADIUS only read.
 constexpr KnownOption kReadingSortOptions[] = {{"BY", 1}, {"LIMIT", 2}, {"GET", 1},
                                                {"ASC"},   {"DESC"},     {"ALPHA"}};
@@ -69,7 +67,8 @@ bool is_idempotent_form(const Request& request) {
   }
   const Command& command = request.command;
   if (command.key_rule == KeyRule::Set) {
-    return has_only_options(request, kPlainSetOptions);
+    const SetOptions options = set_options_of(request.args);
+    return !options.is_malformed && !options.reads_key();
   }
   if (command.id == Id::Zadd) {
     return has_numbers(request.args, 2, 2);
@@ -110,13 +109,10 @@ base::Effect effect_of(const Request& request) {
 }
 
 bool reads_old_value(const Request& request) {
-  constexpr std::size_t kSetOptionsAt = 3;
   if (request.command.key_rule != KeyRule::Set) {
     return !request.command.has(Trait::IgnoresOldValue);
   }
-  return request.args.size() > kSetOptionsAt &&
-         std::ranges::any_of(request.args.subspan(kSetOptionsAt),
-                             [](std::string_view word) { return equal_letters(word, "get"); });
+  return set_options_of(request.args).returns_old;
 }
 
 bool changes_data(const Request& request) {

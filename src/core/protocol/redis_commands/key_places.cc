@@ -22,6 +22,7 @@ std::size_t sort_option_args(std::string_view word) noexcept {
              : 0;
 }
 
+/// Redis looks for the word anywhere, also where it is the value of another option.
 std::uint16_t set_access(Args args) noexcept {
   const bool has_get =
       std::any_of(args.begin() + std::min<std::ptrdiff_t>(3, std::ssize(args)), args.end(),

@@ -10,6 +10,7 @@
 #include "core/protocol/memcache/request.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "core/protocol/resp/words.h"
@@ -102,33 +103,22 @@ CommandRefusal untranslatable(std::string error) {
   return {.error = std::move(error), .failure = call::not_sent(call::FailureKind::Rejected)};
 }
 
-/// The options of SET, from word 3 on.
-CommandRefusal read_set_options(const request::RouteCommand& command, base::WallTime now,
-                                StoreOptions& options) {
+CommandRefusal translate_set_options(const request::RouteCommand& command, base::WallTime now,
+                                     StoreOptions& options) {
   const Words words = command.words();
-  for (std::size_t i = 3; i < words.size(); ++i) {
-    const std::string_view word = words[i];
-    if (resp::is_word(word, "nx")) {
-      options.verb = "add";
-      continue;
-    }
-    if (resp::is_word(word, "xx")) {
-      options.verb = "replace";
-      continue;
-    }
-    const bool is_instant = resp::is_word(word, "exat") || resp::is_word(word, "pxat");
-    if (!is_instant && !resp::is_word(word, "ex") && !resp::is_word(word, "px")) {
-      return resp::is_word(word, "get") || resp::is_word(word, "keepttl")
-                 ? untranslatable("ERR kvferry: memcached has no equivalent of this option of SET")
-                 : CommandRefusal{std::string(kSyntax)};
-    }
-    if (++i == words.size()) {
-      return {std::string(kSyntax)};
-    }
-    const bool is_millis = resp::small_letter(word.front()) == 'p';
-    if (!read_exptime(words[i], is_millis, is_instant, now, options.exptime)) {
-      return expire_error(command);
-    }
+  const redis::SetOptions given = redis::set_options_of(words);
+  if (given.returns_old || given.keeps_expiry) {
+    return untranslatable("ERR kvferry: memcached has no equivalent of this option of SET");
+  }
+  if (given.is_malformed || given.compares_value) {
+    return {std::string(kSyntax)};
+  }
+  if (given.if_absent || given.if_present) {
+    options.verb = given.if_absent ? "add" : "replace";
+  }
+  if (given.form && !read_exptime(words[given.expiry_at], !given.form->is_in_seconds,
+                                  !given.form->is_relative, now, options.exptime)) {
+    return expire_error(command);
   }
   return {};
 }
@@ -140,7 +130,8 @@ CommandRefusal write_store(const request::RouteCommand& command, base::WallTime 
   StoreOptions options;
   std::string_view stored = words[2];
   if (id == redis::Id::Set) {
-    if (CommandRefusal refusal = read_set_options(command, now, options); !refusal.error.empty()) {
+    if (CommandRefusal refusal = translate_set_options(command, now, options);
+        !refusal.error.empty()) {
       return refusal;
     }
   } else if (id == redis::Id::Setnx) {

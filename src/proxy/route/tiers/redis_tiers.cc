@@ -10,6 +10,7 @@
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "proxy/route/tiers/same_value.h"
 #include "proxy/route/tiers/tier_run.h"
 
@@ -29,9 +30,8 @@ bool is_blind_write(const request::RouteCommand& command) {
   if (command.command().id != redis::Id::Set) {
     return command.command().has(redis::Trait::Overwrites);
   }
-  const auto words = command.words();
-  return words.size() == 3 || (words.size() == 5 && (base::equals_any_case(words[3], "ex") ||
-                                                     base::equals_any_case(words[3], "px")));
+  const redis::SetOptions options = redis::set_options_of(command.words());
+  return options.is_plain() && (!options.form || options.is_relative());
 }
 
 class RedisTierRun final : public TierRun {

@@ -11,6 +11,7 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/key_spec.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/stores/channel.h"
@@ -39,7 +40,8 @@ bool is_null_or_empty(std::string_view reply) noexcept {
 
 /// Whether this is a SET that always succeeds, and has no relative expiry.
 bool is_absolute_set(RedisWords words) noexcept {
-  return words.size() == 3 || (words.size() == 5 && is_among(words[3], {"pxat", "exat"}));
+  const redis::SetOptions options = redis::set_options_of(words);
+  return options.is_plain() && !options.is_relative();
 }
 
 /// Whether the reply to a command on hash fields shows that none of them has changed.
@@ -315,12 +317,12 @@ void RedisEffects::derive_set() {
     return;
   }
   bool is_stored = !is_null_or_empty(write_->reply);
-  if (has_among(words, 3, {"get"})) {
-    if (has_among(words, 3, {"ifeq", "ifne", "ifdeq", "ifdne"})) {
+  if (const redis::SetOptions options = redis::set_options_of(words); options.returns_old) {
+    if (options.compares_value) {
       report(Effect::Kind::Opaque);
       return;
     }
-    is_stored = !has_among(words, 3, {is_null_or_empty(write_->reply) ? "xx" : "nx"});
+    is_stored = !(is_null_or_empty(write_->reply) ? options.if_present : options.if_absent);
   }
   if (is_stored) {
     report_string(words[2], resp::integer_of(write_->probe).value_or(kAbsent));

@@ -12,6 +12,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/stores/resp_text.h"
@@ -21,17 +22,16 @@ namespace kvferry::convergence {
 namespace {
 
 void plan_redis_set(std::span<const std::string_view> words, CommandPlan& plan) {
-  const auto has = [options = words.subspan(3)](std::string_view name) {
-    return std::ranges::any_of(options, [name](auto word) { return resp::is_word(word, name); });
-  };
-  if (words.size() == 3 || (words.size() == 5 && (has("pxat") || has("exat")))) {
+  const redis::SetOptions options = redis::set_options_of(words);
+  if (options.is_plain() && !options.is_relative()) {
     plan.change = CommandPlan::Change::Repeats;
     return;
   }
   plan.change = CommandPlan::Change::Stores;
   plan.value = words[2];
-  if (has("nx") || has("xx")) {
-    plan.proof = has("nx") && has("get") ? CommandPlan::Proof::Null : CommandPlan::Proof::NotNull;
+  if (options.if_absent || options.if_present) {
+    plan.proof = options.if_absent && options.returns_old ? CommandPlan::Proof::Null
+                                                          : CommandPlan::Proof::NotNull;
   }
 }
 

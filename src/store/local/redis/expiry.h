@@ -9,14 +9,11 @@
 #include <string_view>
 
 #include "core/base/instant.h"
+#include "core/protocol/redis_commands/set_options.h"
 
 namespace kvferry::local {
 
-/// The unit and the origin of a command's time argument.
-struct ExpiryForm {
-  bool is_in_seconds = true;
-  bool is_relative = true;
-};
+using redis::ExpiryForm;
 
 enum class ExpiryError : std::uint8_t {
   None,

@@ -133,21 +133,6 @@ class StoreCommands {
   void time(Request& request);
   void unwatch(Request& request);
 
-  /// The options of SET and GETEX.
-  struct SetOptions {
-    bool if_absent = false;
-    bool if_present = false;
-    bool returns_old = false;
-    bool keeps_expiry = false;
-    bool persists = false;
-    std::optional<ExpiryForm> form{};
-    std::string_view expiry{};
-  };
-  enum class OptionSet : std::uint8_t { Set, GetEx };
-  /// Returns false, without writing a reply, if `args` are not valid options.
-  static bool read_options(std::span<const std::string_view> args, OptionSet known,
-                           SetOptions& options);
-  static bool read_option(std::string_view word, OptionSet known, SetOptions& options);
   /// The action that an edit takes on an item.
   enum class Edit : std::uint8_t { Keep, Store, Remove, SetExptime };
   /// Calls `decide(copy, options)` and applies its result, retrying if the item has changed.

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_parser.h"
 #include "store/local/redis/store_commands.h"
@@ -34,65 +35,7 @@ struct ValueReader {
   }
 };
 
-/// Returns how the option EX, PX, EXAT or PXAT gives its time, or nothing for any other word.
-std::optional<ExpiryForm> form_of(std::string_view word) {
-  if (is_word(word, "ex")) {
-    return ExpiryForm{.is_in_seconds = true, .is_relative = true};
-  }
-  if (is_word(word, "px")) {
-    return ExpiryForm{.is_in_seconds = false, .is_relative = true};
-  }
-  if (is_word(word, "exat")) {
-    return ExpiryForm{.is_in_seconds = true, .is_relative = false};
-  }
-  if (is_word(word, "pxat")) {
-    return ExpiryForm{.is_in_seconds = false, .is_relative = false};
-  }
-  return std::nullopt;
-}
-
 }  // namespace
-
-bool StoreCommands::read_option(std::string_view word, OptionSet known, SetOptions& options) {
-  const bool has_expiry = options.form.has_value();
-  if (known == OptionSet::GetEx) {
-    const bool is_good = is_word(word, "persist") && !has_expiry;
-    options.persists = options.persists || is_good;
-    return is_good;
-  }
-  if (is_word(word, "nx") && !options.if_present) {
-    options.if_absent = true;
-  } else if (is_word(word, "xx") && !options.if_absent) {
-    options.if_present = true;
-  } else if (is_word(word, "get")) {
-    options.returns_old = true;
-  } else if (is_word(word, "keepttl") && !has_expiry) {
-    options.keeps_expiry = true;
-  } else {
-    return false;
-  }
-  return true;
-}
-
-bool StoreCommands::read_options(std::span<const std::string_view> args, OptionSet known,
-                                 SetOptions& options) {
-  for (std::size_t i = 0; i < args.size(); ++i) {
-    const std::optional<ExpiryForm> form = form_of(args[i]);
-    if (!form.has_value()) {
-      if (!read_option(args[i], known, options)) {
-        return false;
-      }
-      continue;
-    }
-    if (options.form.has_value() || options.keeps_expiry || options.persists ||
-        i + 1 == args.size()) {
-      return false;
-    }
-    options.form = form;
-    options.expiry = args[++i];
-  }
-  return true;
-}
 
 void StoreCommands::count_read(bool is_hit) {
   if (stats_ != nullptr) {
@@ -155,21 +98,22 @@ void StoreCommands::get(Request& request) {
 }
 
 void StoreCommands::set(Request& request) {
-  SetOptions options;
-  if (!read_options(request.args.subspan(3), OptionSet::Set, options)) {
+  const redis::SetOptions options = redis::set_options_of(request.args);
+  if (options.is_malformed || options.compares_value) {
     request.reply.error(kSyntaxError);
     return;
   }
   base::Instant exptime = base::kNever;
   if (options.form.has_value()) {
-    const Expiry expiry = read_expiry(options.expiry, *options.form, false, request.now_ms);
+    const Expiry expiry =
+        read_expiry(request.args[options.expiry_at], *options.form, false, request.now_ms);
     if (expiry.error != ExpiryError::None) {
       write_error(request, expiry.error);
       return;
     }
     exptime = instant_of(expiry.at_ms, request.offset);
   }
-  if (!options.if_absent && !options.if_present && !options.returns_old && !options.keeps_expiry) {
+  if (options.is_plain()) {
     if (store_value(request, request.args[1], request.args[2], exptime)) {
       request.reply.simple("OK");
     }
@@ -214,14 +158,14 @@ void StoreCommands::get_delete(Request& request) {
 }
 
 void StoreCommands::get_expire(Request& request) {
-  SetOptions options;
-  if (!read_options(request.args.subspan(2), OptionSet::GetEx, options)) {
+  const redis::SetOptions options = redis::getex_options_of(request.args);
+  if (options.is_malformed) {
     request.reply.error(kSyntaxError);
     return;
   }
   Expiry expiry;
   if (options.form.has_value()) {
-    expiry = read_expiry(options.expiry, *options.form, false, request.now_ms);
+    expiry = read_expiry(request.args[options.expiry_at], *options.form, false, request.now_ms);
   }
   if (expiry.error != ExpiryError::None) {
     write_error(request, expiry.error);

@@ -6,8 +6,8 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
 #include "core/protocol/redis_commands/waiting.h"
-#include "core/protocol/resp/words.h"
 
 namespace kvferry::front {
 
@@ -21,9 +21,8 @@ bool is_unconditional_set(const redis::Request& request) {
   if (!request.is_complete()) {
     return request.arg_count == kFirstOption;
   }
-  const std::span<const std::string_view> options = request.args.subspan(kFirstOption);
-  return options.empty() || (options.size() == 2 &&
-                             (resp::is_word(options[0], "ex") || resp::is_word(options[0], "px")));
+  const redis::SetOptions options = redis::set_options_of(request.args);
+  return options.is_plain() && (!options.form || options.is_relative());
 }
 
 }  // namespace
