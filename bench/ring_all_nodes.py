@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures two events that involve all nodes of the default ring, for each number of keys: a crash under load, and a flush.
+"""Measures two events that involve all hosts of a ring from `ring init`: a crash under load, and a flush.
 
 KVFERRY_BINARY names the program. The load comes from redis-benchmark.
 """
@@ -23,7 +23,7 @@ LOAD_SECONDS = 2
 
 
 def seconds_until_first_write(ring: TrialRing) -> float:
-    """Kills all nodes under load. The time counts from their start."""
+    """Kills all nodes and their stores under load. The time counts from their start."""
     load = subprocess.Popen(["redis-benchmark", "-h", ring.nodes[0].peer_host, "-p", str(CLIENT_PORT), "-t", "set", "-l", "-q",
                              "-P", "16", "-r", str(KEYS_PER_REQUEST)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
@@ -41,9 +41,9 @@ def seconds_until_first_write(ring: TrialRing) -> float:
     return time.monotonic() - began
 
 
-def measure(keys: int) -> tuple[float, float]:
+def measure(store: str, keys: int) -> tuple[float, float]:
     """Returns the seconds until the first write after the crash, and those of FLUSHALL."""
-    with tempfile.TemporaryDirectory() as folder, TrialRing(Path(folder), "epoll") as ring:
+    with tempfile.TemporaryDirectory() as folder, TrialRing(Path(folder), "epoll", store) as ring:
         node = ring.start_all().nodes[0]
         for first in range(0, keys, KEYS_PER_REQUEST):
             ring.write(node, dict(zip(map("key:{}".format, range(first, first + KEYS_PER_REQUEST)), itertools.repeat(VALUE))))
@@ -57,10 +57,12 @@ def measure(keys: int) -> tuple[float, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keys", type=int, nargs="+", default=[1000, 100_000, 500_000])
-    print("| Keys | First write after a crash of all nodes, seconds | `FLUSHALL`, seconds |\n|--:|--:|--:|")
-    for keys in parser.parse_args().keys:
-        restart_seconds, flush_seconds = measure(keys)
-        print(f"| {keys:,} | {restart_seconds:.1f} | {flush_seconds:.2f} |", flush=True)
+    parser.add_argument("--stores", nargs="+", choices=["durable", "redis"], default=["durable", "redis"])
+    options = parser.parse_args()
+    print("| Store | Keys | First write after a crash of all hosts, seconds | `FLUSHALL`, seconds |\n|---|--:|--:|--:|")
+    for store, keys in itertools.product(options.stores, options.keys):
+        restart_seconds, flush_seconds = measure(store, keys)
+        print(f"| {store} | {keys:,} | {restart_seconds:.1f} | {flush_seconds:.2f} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Measures job queues on a ring of three racks beside one Redis server, and the CPU time that blocked clients cost an idle ring.
 
-KVFERRY_BINARY names the program. `./test` installs the frameworks.
+The ring has the files of `ring init --store redis`, and all Redis servers have `appendfsync always`. KVFERRY_BINARY names the
+program. `./test` installs the frameworks.
 """
 
 import argparse
@@ -15,9 +16,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 
-from support.faulty_ring import FaultyRing  # noqa: E402
 from support.frameworks import QUEUES, JobQueue, url_of  # noqa: E402
 from support.redis import RedisServer, RedisWire, request, value_of  # noqa: E402
+from support.trial_ring import CLIENT_PORT, TrialRing  # noqa: E402
 
 # A new ring has finished its first comparisons of keys within this time.
 SETTLING_SECONDS = 3.0
@@ -38,13 +39,13 @@ def jobs_per_second(queue: JobQueue, count: int) -> float:
     return count / float(queue.job_log.stat().st_mtime - began)
 
 
-def compare_rates(framework: str, ports: list[int], options: argparse.Namespace) -> None:
-    """`ports` has that of the Redis server, and that of a node."""
+def compare_rates(framework: str, urls: list[str], options: argparse.Namespace) -> None:
+    """`urls` has that of the Redis server, and that of a node."""
     with contextlib.ExitStack() as ends:
         rates: dict[JobQueue, list[float]] = {}
-        for port in ports:
+        for url in urls:
             folder = Path(ends.enter_context(tempfile.TemporaryDirectory()))
-            queue = ends.enter_context(JobQueue(framework, folder, url_of(port)))
+            queue = ends.enter_context(JobQueue(framework, folder, url))
             queue.start_worker()
             jobs_per_second(queue, WARM_UP_JOBS)
             rates[queue] = []
@@ -56,7 +57,7 @@ def compare_rates(framework: str, ports: list[int], options: argparse.Namespace)
     print(f"| {framework} | {spread(server, 0)} | {spread(ring, 0)} | {spread(ratios, 2)} |", flush=True)
 
 
-def idle_cost(ring: FaultyRing, blocked: int, seconds: float) -> float:
+def idle_cost(ring: TrialRing, blocked: int, seconds: float) -> float:
     """Returns the milliseconds of CPU time that all nodes and stores use per second."""
     processes = [part.process for node in ring.nodes for part in (node.server, node.store)]
     with contextlib.ExitStack() as ends:
@@ -77,7 +78,7 @@ def idle_cost(ring: FaultyRing, blocked: int, seconds: float) -> float:
     return 1000 * used / seconds
 
 
-def compare_idle_costs(ring: FaultyRing, options: argparse.Namespace) -> None:
+def compare_idle_costs(ring: TrialRing, options: argparse.Namespace) -> None:
     costs: dict[int, list[float]] = {0: [], options.blocked: []}
     for _ in range(options.repetitions):
         for blocked, samples in costs.items():
@@ -102,14 +103,15 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors_max, descriptors_max))
     with contextlib.ExitStack() as ends:
         folder = Path(ends.enter_context(tempfile.TemporaryDirectory()))
-        ring = ends.enter_context(FaultyRing(folder, options.io, timeout=None, repair_interval=None)).start_all()
+        ring = ends.enter_context(TrialRing(folder, options.io, "redis")).start_all()
         time.sleep(SETTLING_SECONDS)
         compare_idle_costs(ring, options)
-        server = RedisServer(folder)
+        server = RedisServer(folder, "--appendonly", "yes", "--appendfsync", "always")
         ends.callback(server.stop)
         print("\n| Jobs per second | One Redis server | Ring | Ratio |\n|---|--:|--:|--:|")
+        follower = ring.others(ring.leader())[0]
         for framework in options.frameworks:
-            compare_rates(framework, [server.port, ring.others(ring.leader())[0].client_port], options)
+            compare_rates(framework, [url_of(server.port), f"redis://{follower.peer_host}:{CLIENT_PORT}/0"], options)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Counts the acknowledged writes that a failover loses, and measures its pause, on a ring and on Redis with Sentinel.
 
-Each system has three hosts in network namespaces, so the script needs root or a user namespace. The same redis-py clients find
-the primary through Sentinel's protocol. KVFERRY_BINARY names the program, and KVFERRY_REDIS the servers of both systems.
+Each system has three hosts in network namespaces, so the script needs root or a user namespace. The ring has the files of
+`ring init`, and all Redis servers have `appendfsync always`. The same redis-py clients find the primary through Sentinel's
+protocol, with the options of docs/ring.md. KVFERRY_BINARY names the program, and KVFERRY_REDIS the servers of both systems.
 The exit status is 1 if the ring has lost a write, or if a writer has not reached the new primary.
 """
 
@@ -28,7 +29,7 @@ from support import namespaces  # noqa: E402
 from support.process import wait_for  # noqa: E402
 from support.redis_node import RedisNode  # noqa: E402
 from support.redis_sentinel import Sentinel  # noqa: E402
-from support.sentinel_ring import SentinelRing  # noqa: E402
+from support.trial_ring import TrialRing  # noqa: E402
 
 SYSTEMS = {"ring": "Ring", "sentinel": "Sentinel", "sentinel-wait": "Sentinel, with `WAIT 1` after each write"}
 FAULTS = ["killed", "unplugged", "cut-off"]
@@ -36,14 +37,15 @@ PRIMARY_NAME = "ring"
 KEY = "written"
 WRITERS = 4
 WRITE_PAUSE_SECONDS = 0.004
-CLIENT_TIMEOUT_SECONDS = 0.5
+SENTINEL_PORT = 8103
+SENTINEL_TIMEOUT_SECONDS = 1
 WAIT_TIMEOUT_MS = 400
 LEAD_IN_SECONDS = 1.5
 POLL_SECONDS = 0.1
 PATIENCE_SECONDS = 60
 OPEN_TO_THE_HOSTS = ["bind 0.0.0.0", "protected-mode no"]
 # A primary without a replica refuses writes as early as Redis allows.
-REPLICATION = ["min-replicas-to-write 1", "min-replicas-max-lag 1"]
+REPLICATION = ["min-replicas-to-write 1", "min-replicas-max-lag 1", "appendonly yes", "appendfsync always"]
 # Sentinel repeats an election without a winner after twice this time.
 FAILOVER_TIMEOUT_MS = 2000
 
@@ -52,7 +54,7 @@ FAILOVER_TIMEOUT_MS = 2000
 class Host:
     namespace: Any
     sentinel_port: int
-    kill: Callable[[], None]
+    kill: Callable[[], object]
 
     @property
     def sentinel(self) -> tuple[str, int]:
@@ -101,14 +103,11 @@ class Outcome:
 
 @contextlib.contextmanager
 def ring_site(folder: Path, options: argparse.Namespace) -> Iterator[Site]:
-    with SentinelRing(folder, options.io, has_network=True, timeout=None, repair_interval=None) as ring:
+    with TrialRing(folder, options.io, "redis", has_network=True) as ring:
         def host_of(node: Any) -> Host:
-            def kill() -> None:
-                ring.kill(node)
-                node.store.process.kill()
-            return Host(node.machine.host, node.sentinel_port, kill)
+            return Host(node.machine.host, SENTINEL_PORT, lambda: ring.crash(node))
 
-        ring.start_all().wait_preferred_leaders().wait_primary()
+        ring.start_all().wait_preferred_leaders()
         yield Site(ring.network, [host_of(node) for node in ring.nodes])
 
 
@@ -153,9 +152,9 @@ def sentinel_site(folder: Path, options: argparse.Namespace) -> Iterator[Site]:
         yield Site(network, list(map(host_of, machines, servers, sentinels)))
 
 
-def connect(hosts: list[Host]) -> Any:
-    timeouts = {"socket_timeout": CLIENT_TIMEOUT_SECONDS, "socket_connect_timeout": CLIENT_TIMEOUT_SECONDS}
-    return redis.sentinel.Sentinel([host.sentinel for host in hosts], **timeouts).master_for(PRIMARY_NAME)
+def connect(hosts: list[Host], timeout: float) -> Any:
+    return redis.sentinel.Sentinel([host.sentinel for host in hosts], socket_timeout=timeout, sentinel_kwargs={
+        "socket_timeout": min(timeout, SENTINEL_TIMEOUT_SECONDS)}).master_for(PRIMARY_NAME)
 
 
 class Writer(threading.Thread):
@@ -165,12 +164,13 @@ class Writer(threading.Thread):
     one that answered last, and so stay with a Sentinel that is cut off.
     """
 
-    def __init__(self, number: int, site: Site, hosts: list[Host], waits_for_replica: bool) -> None:
+    def __init__(self, number: int, site: Site, hosts: list[Host], waits_for_replica: bool, timeout: float) -> None:
         super().__init__(daemon=True)
         self.acknowledged_at: dict[bytes, float] = {}
         self.stopping = threading.Event()
-        self._number, self._site, self._hosts, self._waits_for_replica = number, site, hosts, waits_for_replica
-        self._client = connect(hosts)
+        self._number, self._site, self._waits_for_replica = number, site, waits_for_replica
+        self._connect: Callable[[], Any] = lambda: connect(hosts, timeout)
+        self._client = self._connect()
 
     def _write(self, member: bytes) -> bool:
         try:
@@ -188,7 +188,7 @@ class Writer(threading.Thread):
                     self.acknowledged_at[member] = time.monotonic()
                 else:
                     self._client.connection_pool.disconnect()
-                    self._client = connect(self._hosts)
+                    self._client = self._connect()
                 if self.stopping.wait(WRITE_PAUSE_SECONDS):
                     return
 
@@ -221,7 +221,8 @@ def measure(system: str, fault: str, options: argparse.Namespace) -> Outcome:
         primary = site.wait_primary(site.hosts)
         others = [host for host in site.hosts if host is not primary]
         # A Sentinel that is cut off names the old primary for as long as the cut lasts, so the clients ask that host last.
-        writers = [Writer(number, site, [*others, primary], system == "sentinel-wait") for number in range(WRITERS)]
+        writers = [Writer(number, site, [*others, primary], system == "sentinel-wait", options.timeout)
+                   for number in range(WRITERS)]
         for writer in writers:
             writer.start()
         time.sleep(LEAD_IN_SECONDS)
@@ -229,12 +230,12 @@ def measure(system: str, fault: str, options: argparse.Namespace) -> Outcome:
         strike(fault, site, primary, others)
         site.wait_primary(others)
         replaced_at = time.monotonic()
-        time.sleep(options.seconds)
+        time.sleep(options.seconds + options.timeout * (fault == "unplugged"))
         for writer in writers:
             writer.stopping.set()
             writer.join()
         with site.outside():
-            kept = connect(others).smembers(KEY)
+            kept = connect(others, PATIENCE_SECONDS).smembers(KEY)
         site.network.heal()
     return judge(writers, kept, struck_at, replaced_at)
 
@@ -249,11 +250,12 @@ def main() -> int:
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS)
     parser.add_argument("--repetitions", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3, help="how long the clients write after the failover")
+    parser.add_argument("--timeout", type=float, default=5, help="the clients' socket_timeout, in seconds")
     parser.add_argument("--down-after-ms", type=int, default=500, help="Sentinel's down-after-milliseconds")
     parser.add_argument("--io", choices=["epoll", "uring"], default="epoll")
     options = parser.parse_args()
-    if min(options.repetitions, options.seconds, options.down_after_ms) <= 0:
-        parser.error("--repetitions, --seconds and --down-after-ms must be positive")
+    if min(options.repetitions, options.seconds, options.timeout, options.down_after_ms) <= 0:
+        parser.error("all numbers must be positive")
     if refusal := namespaces.refusal():
         sys.exit(f"Network namespaces cannot be made here ({refusal}). Run the script as root, or under 'unshare -rn'.")
     print("| The primary's host is | System | Acknowledged writes lost | Pause, seconds | Writes per second |")

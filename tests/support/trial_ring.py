@@ -108,7 +108,7 @@ class TrialRing(FaultyRing):
         self.folder, self.io, self.kind, self.speaks_memcached = folder, io, store, store == "memcached"
         self.nodes = []
         with contextlib.ExitStack() as self._ends:
-            self.network = namespaces.Network(len(places)) if has_network else None
+            self.network = namespaces.Network(len(places) + 1) if has_network else None  # The last host is for clients.
             if has_network:
                 self._ends.callback(self.network.close)
             clock_library = self._compile_clock() if has_clocks else None

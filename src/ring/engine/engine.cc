@@ -24,10 +24,10 @@ base::Error refusal(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
 }
 
-void count_outcome(Counters& counters, bool is_read, OperationResult::Outcome outcome) {
-  if (outcome != OperationResult::Outcome::Done) {
+void count_outcome(Counters& counters, bool is_read, Outcome outcome) {
+  if (outcome != Outcome::Done) {
     ++(is_read ? counters.reads_without_quorum : counters.writes_without_quorum);
-    counters.unknown_outcomes += outcome == OperationResult::Outcome::Unknown ? 1 : 0;
+    counters.unknown_outcomes += outcome == Outcome::Unknown ? 1 : 0;
   }
 }
 
@@ -145,7 +145,7 @@ void Engine::run_keyless(Operation operation, OperationHandler done) {
     done(std::move(result));
   };
   if (node.context.state.get().phase < Phase::Switched || node.context.members.is_excluded()) {
-    counted({.outcome = OperationResult::Outcome::NotExecuted});
+    counted({.outcome = Outcome::NotExecuted});
     return;
   }
   if (is_read) {

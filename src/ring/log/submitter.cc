@@ -45,13 +45,13 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
   // that one as a retry, so it might pop an element that no client receives.
   const bool is_alone = open.attempts == 1 || !tuning_.has(Safeguard::UnloggedOnlyAlone);
   if (answer.kind == Answer::Kind::Done || (answer.kind == Answer::Kind::Unlogged && is_alone)) {
-    finish(found, {.kind = Outcome::Kind::Done, .replies = std::move(answer.replies)});
+    finish(found, {.outcome = Outcome::Done, .replies = std::move(answer.replies)});
     return;
   }
   if (answer.kind == Answer::Kind::StoreLost) {
     open.store_error = std::move(answer.replies);
     if (++open.store_losses >= kStoreLossesMax) {
-      finish(found, {.kind = Outcome::Kind::BreaksStores});
+      finish(found, {.outcome = Outcome::Unknown, .breaks_stores = true});
     }
     return;
   }
@@ -60,7 +60,7 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
   // in a row whether an earlier attempt has run.
   if (answer.kind == Answer::Kind::Unknown ||
       (answer.kind == Answer::Kind::TooOld && open.attempts != 0 && open.was_too_old)) {
-    finish(found, {.kind = Outcome::Kind::Unknown});
+    finish(found, {.outcome = Outcome::Unknown});
   } else if (answer.kind == Answer::Kind::TooOld) {
     // The answers to earlier attempts may still be on their way, and would settle the outcome.
     open.was_too_old = open.attempts != 0;
@@ -72,11 +72,11 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
   }
 }
 
-void Submitter::finish(OpenMap::iterator open, Outcome outcome) {
+void Submitter::finish(OpenMap::iterator open, SubmissionResult result) {
   auto node = open_.extract(open);
-  outcome.requests = std::move(std::get<Submission>(node.mapped().message).requests);
-  outcome.store_error = std::move(node.mapped().store_error);
-  node.mapped().pending->finish(std::move(outcome));
+  result.requests = std::move(std::get<Submission>(node.mapped().message).requests);
+  result.store_error = std::move(node.mapped().store_error);
+  node.mapped().pending->finish(std::move(result));
 }
 
 /// Whether the last attempt or its reply is probably delayed by a busy leader. Another attempt
@@ -122,7 +122,7 @@ void Submitter::review() {
     // Only a refusal proves that an attempt has had no effect.
     const bool may_have_run = open.attempts != 0 && !std::get<Submission>(open.message).is_read;
     if (open.pending->gives_up(open.attempts != 0)) {
-      finish(current, {.kind = may_have_run ? Outcome::Kind::Unknown : Outcome::Kind::NotExecuted});
+      finish(current, {.outcome = may_have_run ? Outcome::Unknown : Outcome::NotExecuted});
     }
   }
 }

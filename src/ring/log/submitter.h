@@ -13,6 +13,7 @@
 #include <string>
 
 #include "ring/log/ports.h"
+#include "ring/model/outcome.h"
 
 namespace kvferry::convergence::log {
 
@@ -20,15 +21,9 @@ namespace kvferry::convergence::log {
 /// likely cause, and must not reach the last replicas too.
 inline constexpr unsigned kStoreLossesMax = 2;
 
-struct Outcome {
-  enum class Kind : std::uint8_t {
-    Done,
-    NotExecuted,
-    Unknown,       // The batch takes effect wholly or not at all, now or later, and at most once.
-    BreaksStores,  // The same, and the batch must not run again.
-  };
-
-  Kind kind = Kind::NotExecuted;
+struct SubmissionResult {
+  Outcome outcome = Outcome::NotExecuted;
+  bool breaks_stores = false;  // With Unknown: the batch must not run again.
   std::string replies{};
   std::string requests{};     // Those of the submission, which its owner gets back.
   std::string store_error{};  // Of the last store that has lost its connection over the batch.
@@ -43,7 +38,7 @@ class PendingSubmission {
   /// Asked before each attempt, which is omitted if nobody would take its reply.
   virtual bool is_abandoned() const { return false; }
   /// Runs once. It may submit again.
-  virtual void finish(Outcome outcome) = 0;
+  virtual void finish(SubmissionResult result) = 0;
 };
 
 class Submitter {
@@ -99,7 +94,7 @@ class Submitter {
 
   bool may_be_under_way(const Open& open, base::SteadyTime now) const;
   void send(Open& open, base::SteadyTime now, Term confirmed_term);
-  void finish(OpenMap::iterator open, Outcome outcome);
+  void finish(OpenMap::iterator open, SubmissionResult result);
 
   Group group_;
   Tuning tuning_;

@@ -16,6 +16,7 @@
 
 #include "ring/model/environment.h"
 #include "ring/model/node_state.h"
+#include "ring/model/outcome.h"
 #include "ring/model/report.h"
 #include "ring/model/store.h"
 #include "ring/model/version.h"
@@ -171,8 +172,6 @@ struct Read {
 };
 
 struct SubmitReply {
-  enum class Outcome : std::uint8_t { NotExecuted, Unknown, Done };
-
   Outcome outcome = Outcome::NotExecuted;
   std::vector<std::string> replies{};
 

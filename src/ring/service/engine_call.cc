@@ -16,9 +16,8 @@ constexpr std::string_view kFlushRefusedText =
 
 }  // namespace
 
-void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outcome outcome,
-                   std::string_view reply, bool is_redis) {
-  using Outcome = OperationResult::Outcome;
+void answer_client(call::Call& call, Operation::Kind kind, Outcome outcome, std::string_view reply,
+                   bool is_redis) {
   const bool is_flush = kind == Operation::Kind::Flush;
   if (outcome == Outcome::Done && is_flush && reply.empty()) {
     call::answer(call, is_redis ? "+OK\r\n" : "OK\r\n", memcache::ReplyCode::Ok);

@@ -40,7 +40,7 @@ class SteppedCharge {
 };
 
 /// Answers `call` with the store's reply, or with the ring's error for `outcome`.
-void answer_client(call::Call& call, Operation::Kind kind, OperationResult::Outcome outcome,
-                   std::string_view reply, bool is_redis);
+void answer_client(call::Call& call, Operation::Kind kind, Outcome outcome, std::string_view reply,
+                   bool is_redis);
 
 }  // namespace kvferry::convergence

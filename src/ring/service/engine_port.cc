@@ -13,8 +13,6 @@
 namespace kvferry::convergence {
 namespace {
 
-using Outcome = OperationResult::Outcome;
-
 /// The engine keeps a request as its coordinator, and again as its leader or replica.
 constexpr std::size_t kCopiesPerJob = 2;
 /// An estimate of the engine's state for one job.

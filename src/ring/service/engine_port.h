@@ -88,9 +88,9 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
                       std::size_t request_bytes);
   void enqueue(Job job);
   void refuse(const Job& job);
-  void finish(std::uint32_t slot, OperationResult::Outcome outcome, std::string_view reply);
+  void finish(std::uint32_t slot, Outcome outcome, std::string_view reply);
   void finish_batch(std::uint32_t slot, BatchResult&& result);
-  void fail_batch(std::uint32_t slot, OperationResult::Outcome outcome);
+  void fail_batch(std::uint32_t slot, Outcome outcome);
 
   Hub& hub_;
   net::Loop& loop_;

@@ -28,7 +28,7 @@ constexpr std::size_t kImportShownKeyBytes = 100;
 /// Returns a reply without an error if the request has succeeded.
 ImportReply import_verdict(const OperationResult& result, const Dialect& dialect) {
   const std::string_view reply = result.reply;
-  if (result.outcome != OperationResult::Outcome::Done) {
+  if (result.outcome != Outcome::Done) {
     return {.error = "the ring has no quorum" + (reply.empty() ? "" : ": " + result.reply),
             .may_retry = true};
   }

@@ -108,8 +108,6 @@ class RequestBatcher {
   bool is_idle() const noexcept { return busy_lanes_ == 0; }
 
  private:
-  using Outcome = OperationResult::Outcome;
-
   struct Item {
     call::Call* call = nullptr;
     std::size_t bytes = 0;  // Of the encoded request.

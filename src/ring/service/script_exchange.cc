@@ -205,7 +205,7 @@ void ScriptExchange::execute(std::string command, OperationHandler done) {
 }
 
 void ScriptExchange::run_command(std::string_view command, OperationHandler done) {
-  using Ending = OperationResult::Outcome;
+  using Ending = Outcome;
   catalog_.servers.front()->run(command, [this, finish = std::move(done)](
                                              std::string_view reply) mutable {
     if (reply.empty() || reply.starts_with('-')) {

@@ -59,7 +59,7 @@ class Load {
         const Kind kind = stage_.run.one_of({Kind::Get, Kind::Set, Kind::Append, Kind::Take});
         // Protocol 1 can fail an update when two nodes write one key while its leader changes.
         const bool shares_key = stage_.cluster.layout().settings.protocol >= kLogProtocol;
-        const std::string_view key = std::string_view("abc").substr(shares_key ? 0 : seat, 1);
+        const std::string_view key = std::string_view("abc").substr(shares_key ? 0 : seat.value, 1);
         client = {&stage_.send(seat, kind, key), stage_.run.now()};
       }
     }
@@ -295,7 +295,7 @@ TEST_P(LogAvailability, AReplicaThatRestartsInARollbackStillCopies) {
 
 TEST_P(LogAvailability, KeysFromAReplacedLeaderAreNotInstalled) {
   LogStage stage(GetParam(), real_layout());
-  const auto term = static_cast<log::Term>(stage.report(0).ranges.at(0).term);
+  const auto term = log::Term(static_cast<std::uint32_t>(stage.report(0).ranges.at(0).term));
   // The term ends on seat 2 just after it has begun with an entry whose key it must fetch.
   stage.drops = [&](const Sent& sent) {
     if (sent.to == 2 && sent.is<log::Append>() && sent.from == 0) {
@@ -319,7 +319,9 @@ TEST_P(LogAvailability, ACopyTakesNothingFromALeaderThatHasLostItsStore) {
   Layout layout = real_layout();
   layout.settings.log.tail_bytes_max = 1;
   LogStage stage(GetParam(), layout);
-  stage.forge(0, 1, log::LeaderTransfer{static_cast<log::Term>(stage.report(0).ranges.at(0).term)});
+  stage.forge(0, 1,
+              log::LeaderTransfer{
+                  log::Term(static_cast<std::uint32_t>(stage.report(0).ranges.at(0).term))});
   stage.run_for(Millis(300));  // Without a tail, the slower follower may have to copy.
   std::optional<log::Message> delayed;
   stage.drops = [&](const Sent& sent) {
@@ -464,7 +466,7 @@ TEST_P(LogAvailability, AWaitingWriteThatLosesToTheOtherHalfIsNotAcknowledged) {
   const Clients::Request& winner = stage.ask(1, Kind::Append, "a", Consistency::DcOne);
   EXPECT_EQ(stage.finish(), "");
   EXPECT_EQ(stage.stored(0).content.elements, Elements{winner.command.element});
-  EXPECT_EQ(waiting.outcome, OperationResult::Outcome::Unknown);
+  EXPECT_EQ(waiting.outcome, Outcome::Unknown);
   EXPECT_EQ(stage.report(0).counters.stored_replies, 1U);
 }
 

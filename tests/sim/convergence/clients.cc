@@ -14,12 +14,12 @@ namespace {
 
 using ring::Consistency;
 
-/// By Operation::Kind and OperationResult::Outcome.
+/// By Operation::Kind and Outcome.
 constexpr std::array<std::array<std::string_view, 3>, 4> kOutcomeNames = {{
-    {"reads done", "reads not executed", "reads unknown"},
-    {"overwrites done", "overwrites not executed", "overwrites unknown"},
-    {"updates done", "updates not executed", "updates unknown"},
-    {"flushes done", "flushes not executed", "flushes unknown"},
+    {"reads not executed", "reads unknown", "reads done"},
+    {"overwrites not executed", "overwrites unknown", "overwrites done"},
+    {"updates not executed", "updates unknown", "updates done"},
+    {"flushes not executed", "flushes unknown", "flushes done"},
 }};
 
 std::string label_of(const Clients::Request& request) {
@@ -147,8 +147,7 @@ void Clients::finish_batch(const std::vector<Request*>& requests, const BatchRes
   }
   for (std::size_t i = 0; i < requests.size(); ++i) {
     finish(*requests[i],
-           {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[i],
-            replies[i]});
+           {result.outcomes.empty() ? Outcome::Done : result.outcomes[i], replies[i]});
   }
 }
 
@@ -184,8 +183,7 @@ std::vector<SerialRequest> Clients::serial_requests(std::string_view tag) {
   std::vector<SerialRequest> serial;
   for (const Request& request : requests_ | std::views::drop(checked_requests_)) {
     if (!request.is_serial || tag_of(request.command.keys.front()) != tag || request.is_rejected ||
-        request.command.kind == Command::Kind::Watch ||
-        request.outcome == OperationResult::Outcome::NotExecuted) {
+        request.command.kind == Command::Kind::Watch || request.outcome == Outcome::NotExecuted) {
       continue;
     }
     std::vector<Execution>& executions = cluster_.ledger().executions[request.command.element];
@@ -350,7 +348,7 @@ void Clients::finish(Request& request, const OperationResult& result) {
   for (std::size_t i = 0; i < keys.size(); ++i) {
     const Elements& value = values[i].elements;
     if (History::Change* const change = history_.find(keys[i], request.command.element)) {
-      change->is_refused = result.outcome == OperationResult::Outcome::NotExecuted;
+      change->is_refused = result.outcome == Outcome::NotExecuted;
       change->acknowledged = request.has_succeeded() && is_durable ? now : History::kNever;
       change->bypasses_log = (request.scope & 1U) == 0 && cluster_.expects_logs();
       change->reply = value;

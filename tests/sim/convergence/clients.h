@@ -31,7 +31,7 @@ class Clients {
     History::Moment ended = History::kNever;
     std::size_t pipeline = 0;  // As in History::Change.
     std::string reply{};
-    std::optional<OperationResult::Outcome> outcome{};
+    std::optional<Outcome> outcome{};
     bool is_rejected = false;  // The reply is an error of the store, or a watched key has changed.
     // Of a transaction.
     std::vector<Command> parts{};
@@ -40,7 +40,7 @@ class Clients {
 
     /// Whether its node still runs, and has not answered it.
     bool is_open() const { return !outcome && machine->process == process; }
-    bool has_succeeded() const { return outcome == OperationResult::Outcome::Done && !is_rejected; }
+    bool has_succeeded() const { return outcome == Outcome::Done && !is_rejected; }
   };
 
   Clients(Run& run, Cluster& cluster, History& history, std::vector<std::string> keys);

@@ -112,8 +112,8 @@ void Clients::finish_compound(Request& request, const OperationResult& result) {
   request.is_rejected = result.reply.ends_with(kErrorReply);
   std::string_view event = "watches done";
   if (!request.has_succeeded()) {
-    event = result.outcome == OperationResult::Outcome::Unknown ? "compound requests unknown"
-                                                                : "compound requests not executed";
+    event = result.outcome == Outcome::Unknown ? "compound requests unknown"
+                                               : "compound requests not executed";
   } else if (request.command.is_blocking()) {
     event = result.reply == kMissReply ? "waits timed out" : "waits served";
     if (result.reply == kMissReply) {

@@ -40,7 +40,7 @@ class CompoundRequests : public ::testing::TestWithParam<std::uint64_t> {
     const Command part{.kind = Kind::Append, .keys = {LogStage::key('b')}};
     const Request& transaction =
         answered(clients_.transact(stage_.node(2), {part}, kLevel, &watched));
-    EXPECT_EQ(transaction.outcome, OperationResult::Outcome::Done);
+    EXPECT_EQ(transaction.outcome, Outcome::Done);
     return transaction.has_succeeded();
   }
   const Request* block(MemberIndex seat, Kind kind = Kind::Pop) {

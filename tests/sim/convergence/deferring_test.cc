@@ -295,7 +295,7 @@ TEST_P(Deferring, ItRunsNoUpdateInARingWithoutLogs) {
   stage.run_for(Seconds(10));
   const Clients::Request& write = stage.send(0, Kind::Append);
   stage.await("the answer", [&] { return write.outcome.has_value(); });
-  EXPECT_EQ(write.outcome, OperationResult::Outcome::NotExecuted);
+  EXPECT_EQ(write.outcome, Outcome::NotExecuted);
   EXPECT_EQ(stage.stored(0).version, latest.version);
   stage.simulation.start_all();
   expect_recovery(stage, 0, latest);

@@ -13,7 +13,6 @@ namespace {
 
 using base::Millis;
 using Kind = Command::Kind;
-using Outcome = OperationResult::Outcome;
 
 const Clients::Request& flush(LogStage& stage, MemberIndex seat) {
   const Clients::Request* const request = stage.simulation.clients().flush(stage.node(seat));

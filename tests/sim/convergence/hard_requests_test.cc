@@ -10,7 +10,6 @@ namespace {
 
 using base::Millis;
 using Kind = Command::Kind;
-using Outcome = OperationResult::Outcome;
 
 void await_answer(LogStage& stage, const Clients::Request& request) {
   stage.await("an answer", [&] { return request.outcome.has_value(); });

@@ -44,8 +44,8 @@ class BrowseService::LogWait final : public log::PendingSubmission,
   bool is_late() const { return node_.environment.now() >= deadline_; }
   bool gives_up(bool /*is_sent*/) override { return route_.retired_at || is_late(); }
 
-  void finish(log::Outcome outcome) override {
-    if (outcome.kind == log::Outcome::Kind::Done) {
+  void finish(log::SubmissionResult ended) override {
+    if (ended.outcome == Outcome::Done) {
       await(route_.submitter.position());
     } else {
       done_(false);

@@ -32,8 +32,6 @@ class RingFlush final : public ClientRequest {
         operation_(std::move(operation)) {}
 
  private:
-  using Outcome = OperationResult::Outcome;
-
   void attempt() override {
     members_.assign(node_.roster.others().begin(), node_.roster.others().end());
     members_.push_back(node_.self());

@@ -72,7 +72,6 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
 
  private:
   using Kind = KeyQuery::Kind;
-  using Outcome = OperationResult::Outcome;
 
   WalkPlan make_plan() const {
     return {*layout_, query_.kind == Kind::Elements

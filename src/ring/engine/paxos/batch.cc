@@ -61,7 +61,7 @@ void Batch::start(base::Callback<void()> on_end) {
   replies_.resize(commands_.size());
   ballot_.generation = node_.state.generation();
   if (node_.environment.now() - created_at_ > node_.settings.local_timeout) {
-    finish(SubmitReply::Outcome::NotExecuted);
+    finish(Outcome::NotExecuted);
   } else if (take_held_ballot()) {
     execute(true);
   } else {
@@ -152,7 +152,7 @@ void Batch::on_prepared(Prepared prepared) {
     } else if (std::ranges::count(prepared.promisers, clients_.front().home) == 0) {
       try_again();  // The replica that asks for the adoption may be the only one with the key.
     } else {
-      finish(SubmitReply::Outcome::Done);
+      finish(Outcome::Done);
     }
     return;
   }
@@ -170,7 +170,7 @@ void Batch::on_prepared(Prepared prepared) {
              !node_.settings.has(Safeguard::ReexecutionLimit)) {
     execute(true);
   } else {
-    finish(SubmitReply::Outcome::Unknown);
+    finish(Outcome::Unknown);
   }
 }
 
@@ -201,7 +201,7 @@ void Batch::on_executed(Executed executed, bool runs_commands) {
       drop_rejected(std::move(executed.written));
       return;
     case Executed::Outcome::Unknown:
-      finish(SubmitReply::Outcome::Unknown);
+      finish(Outcome::Unknown);
       return;
     case Executed::Outcome::Done:
       executed_as_ = ballot_.version;
@@ -220,14 +220,14 @@ void Batch::drop_rejected(Written written) {
   // A full store's error is the answer only if no other leader could do better.
   const bool should_yield = written.is_full && std::ranges::any_of(range_->owners, has_room);
   if (executed_as_ || at >= commands_.size() || written.replies.empty() || should_yield) {
-    finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
+    finish(executed_as_ ? Outcome::Unknown : Outcome::NotExecuted);
     return;
   }
   replies_[slots_[at]] = std::move(written.replies.front());
   commands_.erase(commands_.begin() + static_cast<std::ptrdiff_t>(at));
   slots_.erase(slots_.begin() + static_cast<std::ptrdiff_t>(at));
   if (commands_.empty()) {
-    finish(SubmitReply::Outcome::Done);
+    finish(Outcome::Done);
   } else {
     execute(true);
   }
@@ -261,7 +261,7 @@ void Batch::replicate(const Accept& request, const Vote& own) {
   const auto poll = std::make_shared<Poll>(node_, *range_, demand_, patience(Poll::Patience::Grace),
                                            [this, self = shared_from_this()](bool has_quorum) {
                                              if (has_quorum) {
-                                               finish(SubmitReply::Outcome::Done);
+                                               finish(Outcome::Done);
                                              } else {
                                                try_again();
                                              }
@@ -288,17 +288,17 @@ void Batch::try_again(base::Millis pause) {
   // The coordinator can send commands that have not run to a leader of the new ring.
   const bool is_outdated = !executed_as_ && layout_ != node_.roster.layout();
   if (is_exhausted || cannot_succeed || is_outdated) {
-    finish(executed_as_ ? SubmitReply::Outcome::Unknown : SubmitReply::Outcome::NotExecuted);
+    finish(executed_as_ ? Outcome::Unknown : Outcome::NotExecuted);
     return;
   }
   const base::Millis delay = prepares_ <= 1 ? base::Millis(0) : retry_delay(node_, prepares_);
   node_.environment.after(pause + delay, [self = shared_from_this()] { self->prepare_anew(); });
 }
 
-void Batch::finish(SubmitReply::Outcome outcome) {
+void Batch::finish(Outcome outcome) {
   // The client may safely repeat a request that was not executed, so that answer must be certain.
-  KVF_CHECK(outcome != SubmitReply::Outcome::NotExecuted || !executed_as_);
-  const bool is_done = outcome == SubmitReply::Outcome::Done;
+  KVF_CHECK(outcome != Outcome::NotExecuted || !executed_as_);
+  const bool is_done = outcome == Outcome::Done;
   for (const std::string& key : keys_) {
     if (is_done && executed_as_) {
       ballots_.put(key, ballot_);

@@ -93,7 +93,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   Accept compose_accept(Executed& executed, bool runs_commands);
   void replicate(const Accept& request, const Vote& own);
   void try_again(base::Millis pause = {});
-  void finish(SubmitReply::Outcome outcome);
+  void finish(Outcome outcome);
   std::vector<Poll::Patience> patience(Poll::Patience for_homes) const;
 
   NodeContext& node_;

@@ -32,11 +32,11 @@ bool ClientRequest::retry() {
 
 void ClientRequest::give_up_unreachable() {
   if (!node_.peers.is_settling() || !retry()) {
-    answer(OperationResult::Outcome::NotExecuted);
+    answer(Outcome::NotExecuted);
   }
 }
 
-void ClientRequest::answer(OperationResult::Outcome outcome, std::string reply) {
+void ClientRequest::answer(Outcome outcome, std::string reply) {
   std::exchange(done_, {})({.outcome = outcome, .reply = std::move(reply)});
 }
 

@@ -35,7 +35,7 @@ class ClientRequest : public std::enable_shared_from_this<ClientRequest> {
   /// Retries if more replicas are about to connect, and answers NotExecuted otherwise.
   void give_up_unreachable();
   /// Calls `done`. The request must not have been answered yet.
-  void answer(OperationResult::Outcome outcome, std::string reply = {});
+  void answer(Outcome outcome, std::string reply = {});
   bool is_answered() const noexcept { return !done_; }
   /// What a quorum at this request's level consists of.
   Demand demand(const Range& range) const;

@@ -12,8 +12,6 @@
 namespace kvferry::convergence {
 namespace {
 
-using Outcome = OperationResult::Outcome;
-
 class Overwrite final : public ClientRequest {
  public:
   Overwrite(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,

@@ -14,8 +14,6 @@
 namespace kvferry::convergence {
 namespace {
 
-using Outcome = OperationResult::Outcome;
-
 /// At equal versions, a key that is present beats one that was evicted.
 std::pair<Version, bool> rank_of(const KeyState& state) {
   return {state.version, state.is_present()};

@@ -232,7 +232,7 @@ void Scrubber::report_undecided() {
 void Scrubber::reconcile(const std::string& key, StepDone done) {
   update_sender_.submit({.kind = Operation::Kind::Update, .level = kReconcileLevel, .keys = {key}},
                         {}, [done = std::move(done)](OperationResult&& result) mutable {
-                          done(result.outcome == OperationResult::Outcome::Done);
+                          done(result.outcome == Outcome::Done);
                         });
 }
 

@@ -12,8 +12,6 @@
 namespace kvferry::convergence {
 namespace {
 
-using Outcome = OperationResult::Outcome;
-
 /// A leader that this node reaches may itself be cut off, so the next one gets its turn after this
 /// many refusals.
 constexpr unsigned kRefusalsPerLeader = 3;
@@ -143,10 +141,10 @@ class UpdateSender::Submission : public std::enable_shared_from_this<Submission>
   }
 
   void on_reply(SubmitReply* reply, bool may_have_run) {
-    if (reply == nullptr ? !may_have_run : reply->outcome == SubmitReply::Outcome::NotExecuted) {
+    if (reply == nullptr ? !may_have_run : reply->outcome == Outcome::NotExecuted) {
       ++refusals_;
       retry();
-    } else if (reply != nullptr && reply->outcome == SubmitReply::Outcome::Done &&
+    } else if (reply != nullptr && reply->outcome == Outcome::Done &&
                reply->replies.size() == request_.commands.size()) {
       finish(Outcome::Done, std::move(reply->replies));
     } else {

@@ -19,8 +19,7 @@ std::vector<OperationResult> unpack_results(const BatchResult& result) {
   std::string reply;
   for_each_in(result.replies, reply, [&] {
     results.push_back(
-        {result.outcomes.empty() ? OperationResult::Outcome::Done : result.outcomes[results.size()],
-         reply});
+        {result.outcomes.empty() ? Outcome::Done : result.outcomes[results.size()], reply});
   });
   return results;
 }

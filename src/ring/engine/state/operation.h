@@ -14,6 +14,7 @@
 
 #include "core/base/callback.h"
 #include "ring/model/environment.h"
+#include "ring/model/outcome.h"
 #include "ring/topology/consistency.h"
 
 namespace kvferry::convergence {
@@ -38,14 +39,8 @@ struct Operation {
 };
 
 struct OperationResult {
-  enum class Outcome : std::uint8_t {
-    Done,         // `reply` is for the client. It may be an error of the store.
-    NotExecuted,  // Too few replicas were available, and nothing has changed. `reply` may say why.
-    Unknown,      // The write may take effect, now or later.
-  };
-
   Outcome outcome = Outcome::NotExecuted;
-  std::string reply{};
+  std::string reply{};  // With NotExecuted, it may say why.
 };
 
 using OperationHandler = base::Callback<void(OperationResult&&)>;
@@ -93,8 +88,8 @@ struct RequestBatch {
 };
 
 struct BatchResult {
-  std::string replies{};  // One encoded string for each request, as in OperationResult.
-  std::vector<OperationResult::Outcome> outcomes{};  // Of each request; empty if all are Done.
+  std::string replies{};            // One encoded string for each request, as in OperationResult.
+  std::vector<Outcome> outcomes{};  // Of each request; empty if all are Done.
   /// The first request whose keys are in several ranges. Neither it nor a later one was executed.
   std::optional<std::size_t> stopped_at{};
 };
@@ -107,13 +102,6 @@ struct LogRequest;
 void add_request(RequestBatch& batch, const LogRequest& request);
 /// Returns one result for each request of the batch.
 std::vector<OperationResult> unpack_results(const BatchResult& result);
-
-/// Converts between the outcomes of the engine and those of the peer protocol.
-template <typename To, typename From>
-To convert_outcome(From outcome) {
-  const To failure = outcome == From::NotExecuted ? To::NotExecuted : To::Unknown;
-  return outcome == From::Done ? To::Done : failure;
-}
 
 /// Whether a range's log serves such a request. The others need no leader.
 constexpr bool needs_log(Operation::Kind kind, ring::Consistency level,

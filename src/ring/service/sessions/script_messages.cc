@@ -49,7 +49,7 @@ call::Flow ScriptMessages::on_reply(call::Call& call, const call::ReplyPart& par
     calls_.release(call);
   }
   if (parent != nullptr && part.bytes.starts_with('>')) {
-    answer_client(*parent, Operation::Kind::Update, OperationResult::Outcome::Done,
+    answer_client(*parent, Operation::Kind::Update, Outcome::Done,
                   publish(parent->origin, part.bytes), true);
   } else if (parent != nullptr) {
     parent->sink->on_reply(*parent, part);

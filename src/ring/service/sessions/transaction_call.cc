@@ -242,7 +242,7 @@ void TransactionCall::finish(std::string_view reply) {
     lifter.lift(reply, lifted);
     reply = lifted;
   }
-  answer_client(call_, Operation::Kind::Update, OperationResult::Outcome::Done, reply, true);
+  answer_client(call_, Operation::Kind::Update, Outcome::Done, reply, true);
 }
 
 }  // namespace kvferry::convergence

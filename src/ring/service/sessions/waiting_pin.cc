@@ -105,7 +105,6 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
   }
 
  private:
-  using Outcome = OperationResult::Outcome;
   using Next = void (BlockedCommand::*)(OperationResult&&);
 
   void submit(LogRequest::Kind kind, std::string_view command, Next next) {

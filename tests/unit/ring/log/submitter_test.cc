@@ -13,10 +13,14 @@ namespace {
 struct Client final : PendingSubmission {
   bool gives_up(bool /*is_sent*/) override { return has_left; }
   bool is_abandoned() const override { return has_left; }
-  void finish(Outcome result) override { outcome = result.kind; }
+  void finish(SubmissionResult result) override {
+    outcome = result.outcome;
+    breaks_stores = result.breaks_stores;
+  }
 
   bool has_left = false;
-  std::optional<Outcome::Kind> outcome;
+  std::optional<Outcome> outcome;
+  bool breaks_stores = false;
 };
 
 /// A Submitter with one client. The test plays the leaders.
@@ -79,7 +83,7 @@ TEST(LogSubmitter, AnAnswerWithoutAnEntryCountsOnlyIfNoOtherAttemptIsOpen) {
   coordinator.receive(Answer::Kind::Unlogged);
   EXPECT_FALSE(coordinator.client->outcome.has_value());
   coordinator.receive(Answer::Kind::Unlogged);
-  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::Done);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Done);
 }
 
 TEST(LogSubmitter, ThePositionMovesOnOnceEveryAttemptHasBeenRefused) {
@@ -100,7 +104,7 @@ TEST(LogSubmitter, ASubmissionEndsOnceTwoStoresHaveLostTheirConnectionOverIt) {
   EXPECT_EQ(coordinator.attempts.at(1).after, (Position{1, 5}));
   EXPECT_EQ(coordinator.client->outcome, std::nullopt);
   coordinator.receive(Answer::Kind::StoreLost);
-  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::BreaksStores);
+  EXPECT_TRUE(coordinator.client->breaks_stores);
 }
 
 TEST(LogSubmitter, AnAbandonedWriteHasAnUnknownOutcome) {
@@ -108,7 +112,7 @@ TEST(LogSubmitter, AnAbandonedWriteHasAnUnknownOutcome) {
   coordinator.submit();
   coordinator.hear_of(1, {1, 5});
   coordinator.give_up();
-  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::Unknown);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Unknown);
 }
 
 TEST(LogSubmitter, AWriteIsNotExecutedOnlyIfEveryAttemptHasBeenRefused) {
@@ -121,8 +125,7 @@ TEST(LogSubmitter, AWriteIsNotExecutedOnlyIfEveryAttemptHasBeenRefused) {
       coordinator.receive(Answer::Kind::Refused);
     }
     coordinator.give_up();
-    EXPECT_EQ(coordinator.client->outcome,
-              refusals == 2 ? Outcome::Kind::NotExecuted : Outcome::Kind::Unknown);
+    EXPECT_EQ(coordinator.client->outcome, refusals == 2 ? Outcome::NotExecuted : Outcome::Unknown);
   }
 }
 
@@ -136,7 +139,7 @@ TEST(LogSubmitter, ARetryThatStaysTooOldHasAnUnknownOutcome) {
 
   coordinator.wait_for_retry();
   coordinator.receive(Answer::Kind::TooOld);
-  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::Unknown);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Unknown);
 }
 
 TEST(LogSubmitter, DoesNotRetryAWriteWhoseEffectsMayHaveBeenDiscarded) {
@@ -146,7 +149,7 @@ TEST(LogSubmitter, DoesNotRetryAWriteWhoseEffectsMayHaveBeenDiscarded) {
   coordinator.receive(Answer::Kind::Unknown);
   coordinator.hear_of(2, {2, 9});
   EXPECT_EQ(coordinator.attempts.size(), 1U);
-  EXPECT_EQ(coordinator.client->outcome, Outcome::Kind::Unknown);
+  EXPECT_EQ(coordinator.client->outcome, Outcome::Unknown);
 }
 
 TEST(LogSubmitter, SendsNothingForAClientThatHasLeft) {

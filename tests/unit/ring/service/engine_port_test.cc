@@ -33,12 +33,12 @@ TEST(EnginePort, ChargesTheMemoryBudgetUntilARequestIsAnswered) {
 }
 
 TEST(EnginePort, FailsBatchesAndDropsPostsWithoutAnEngine) {
-  using enum OperationResult::Outcome;
+  using enum Outcome;
   test::LoopRig rig(test::kEpoll);
   const std::unique_ptr<base::Log> log = base::Log::open({}).value();
   Hub hub(*log, nullptr, 1);
   EnginePort port(hub, *rig.loop, true);
-  std::vector<OperationResult::Outcome> outcomes;
+  std::vector<Outcome> outcomes;
   const auto keep = [&outcomes](const BatchResult& result) { outcomes = result.outcomes; };
   const std::size_t before = rig.budget.used_bytes();
 

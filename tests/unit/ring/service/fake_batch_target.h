@@ -32,14 +32,13 @@ class FakeBatchTarget final : public BatchTarget {
   void flush() override {}
 
   /// Answers each request that is Done with `reply`, or with its own words as a simple string.
-  void finish(std::size_t index, std::vector<OperationResult::Outcome> outcomes = {},
-              const std::string& reply = {}, std::optional<std::size_t> stopped_at = {}) {
+  void finish(std::size_t index, std::vector<Outcome> outcomes = {}, const std::string& reply = {},
+              std::optional<std::size_t> stopped_at = {}) {
     Open one = std::move(open.at(index));
     open.erase(open.begin() + static_cast<std::ptrdiff_t>(index));
     BatchResult result{.outcomes = std::move(outcomes), .stopped_at = stopped_at};
     for (std::size_t i = 0; i < one.commands.size(); ++i) {
-      const bool is_done =
-          result.outcomes.empty() || result.outcomes.at(i) == OperationResult::Outcome::Done;
+      const bool is_done = result.outcomes.empty() || result.outcomes.at(i) == Outcome::Done;
       const std::string text = reply.empty() ? "+" + one.commands[i] + "\r\n" : reply;
       Encoder(result.replies).put(is_done ? std::string_view(text) : std::string_view());
     }

@@ -23,7 +23,7 @@
 namespace kvferry::convergence::request_batcher_test {
 namespace {
 
-using enum OperationResult::Outcome;
+using enum Outcome;
 using enum ring::Consistency;
 using Answer = kvferry::test::Outcome;
 using Texts = std::vector<std::string>;

@@ -38,8 +38,7 @@ void Dispatcher::serve_forward(const Forward& request, Respond<ForwardReply> res
   BatchHandler done = [respond = std::move(respond)](BatchResult&& result) mutable {
     ForwardReply reply;
     for (OperationResult& each : unpack_results(result)) {
-      reply.results.push_back(
-          {convert_outcome<SubmitReply::Outcome>(each.outcome), {std::move(each.reply)}});
+      reply.results.push_back({each.outcome, {std::move(each.reply)}});
     }
     respond(&reply);
   };

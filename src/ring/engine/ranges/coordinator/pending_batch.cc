@@ -52,8 +52,6 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
  private:
-  using Outcome = OperationResult::Outcome;
-
   void take(Step step) {
     switch (step) {
       case Step::Submit:
@@ -263,8 +261,8 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
             return;
           }
           for (SubmitReply& result : reply->results) {
-            results_.push_back(
-                {convert_outcome<Outcome>(result.outcome), std::move(result.replies.front())});
+            results_.push_back({result.outcome > Outcome::Done ? Outcome::Unknown : result.outcome,
+                                std::move(result.replies.front())});
           }
           answer();
         });
@@ -333,17 +331,17 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     return review != Review::Keep;
   }
 
-  void finish(log::Outcome outcome) override {
-    batch_.requests = batch_.is_flush ? std::string() : std::move(outcome.requests);
-    if (!outcome.store_error.empty()) {
-      store_error_ = std::move(outcome.store_error);
+  void finish(log::SubmissionResult ended) override {
+    batch_.requests = batch_.is_flush ? std::string() : std::move(ended.requests);
+    if (!ended.store_error.empty()) {
+      store_error_ = std::move(ended.store_error);
     }
-    if (outcome.kind == log::Outcome::Kind::BreaksStores) {
+    if (ended.breaks_stores) {
       fail(batch_.is_read() ? Outcome::NotExecuted : Outcome::Unknown);
       return;
     }
-    if (outcome.kind != log::Outcome::Kind::Done) {
-      may_have_run_ = may_have_run_ || outcome.kind == log::Outcome::Kind::Unknown;
+    if (ended.outcome != Outcome::Done) {
+      may_have_run_ = may_have_run_ || ended.outcome == Outcome::Unknown;
       if (may_have_run_ && !may_repeat(describe_batch())) {
         fail(Outcome::Unknown);  // A new submission has a new id, so it could run the write twice.
       } else {
@@ -357,14 +355,14 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     }
     std::size_t count = 0;
     std::string_view reply;
-    const bool is_sound = for_each_in(outcome.replies, reply, [&] { ++count; });
+    const bool is_sound = for_each_in(ended.replies, reply, [&] { ++count; });
     if (!is_sound || count != batch_.size()) {
       node_.messenger.report_malformed(MessageType::Log);
       fail(Outcome::Unknown);
       return;
     }
     node_.counters.leader_overwrites += batch_.overwrites;
-    done_({.replies = std::move(outcome.replies)});
+    done_({.replies = std::move(ended.replies)});
   }
 
   void fail(Outcome outcome, std::string cause = {}) {
@@ -450,7 +448,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   std::vector<OperationResult> results_;  // Only if the requests end separately.
   std::optional<std::size_t> stopped_at_;
 
-  std::string store_error_;  // As in log::Outcome.
+  std::string store_error_;  // As in log::SubmissionResult.
   bool may_have_run_ = false;
 };
 

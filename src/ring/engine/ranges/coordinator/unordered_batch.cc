@@ -94,7 +94,7 @@ class UnorderedRunner::UnorderedBatch : public std::enable_shared_from_this<Unor
 void UnorderedRunner::start(Operation operation, OperationHandler done) {
   done = protocol_.await(std::move(done));
   if (node_.state.get().phase < Phase::Switched) {
-    done({.outcome = OperationResult::Outcome::NotExecuted});
+    done({.outcome = Outcome::NotExecuted});
   } else if (operation.kind == Operation::Kind::Read) {
     coordinate_read(node_, update_sender_, hint_sender_, directory_, std::move(operation),
                     std::move(done));

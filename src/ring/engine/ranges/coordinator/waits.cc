@@ -28,7 +28,7 @@ void Waits::start_forwarded(const Attempt& attempt, RequestBatch batch, BatchHan
   const std::uint64_t ticket = attempt.ticket;
   if (waits_.contains(ticket)) {
     // The sender has stopped waiting for its previous attempt, which is still open here.
-    done({.replies = encode(std::string()), .outcomes = {OperationResult::Outcome::NotExecuted}});
+    done({.replies = encode(std::string()), .outcomes = {Outcome::NotExecuted}});
     return;
   }
   batch.waiter = std::make_shared<RequestBatch::Waiter>();
@@ -92,7 +92,6 @@ void Waits::submit_attempt(std::uint64_t ticket, Wait& wait) {
 }
 
 void Waits::on_result(std::uint64_t ticket, BatchResult result) {
-  using Outcome = OperationResult::Outcome;
   Wait& wait = waits_.at(ticket);
   LogRequest request;
   Attempt attempt;

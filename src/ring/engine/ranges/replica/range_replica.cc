@@ -171,7 +171,7 @@ void RangeReplica::fetch_needs(NodeId from, log::Submission submission) {
   puller_.catch_up(
       std::move(needs), home, RepairCause::Write,
       [self = shared_from_this(), from, held = std::move(submission)](bool has_all) mutable {
-        held.term = has_all ? held.term : 0;
+        held.term = has_all ? held.term : log::Term();
         self->on_message(from, std::move(held));
       });
 }
@@ -361,23 +361,23 @@ void RangeReplica::note_excerpts(const log::Work& work) {
 /// Starts a copy if the store keeps rejecting entries. A full store would otherwise never reach the
 /// later entries that delete keys.
 void RangeReplica::on_applied(log::Work& work) {
-  using Outcome = log::Work::Outcome;
+  using enum log::Work::Outcome;
   const base::SteadyTime now = node_.environment.now();
-  if (work.outcome != Outcome::Rejected || work.entries.empty() || is_forced_) {
+  if (work.outcome != Rejected || work.entries.empty() || is_forced_) {
     rejected_since_.reset();
   } else if (!rejected_since_) {
     rejected_since_ = now;
   } else if (copy_ == nullptr && now - *rejected_since_ > node_.settings.status_interval) {
-    work.outcome = Outcome::Diverged;
+    work.outcome = Diverged;
   }
-  if (work.outcome == Outcome::Done && !work.entries.empty()) {
+  if (work.outcome == Done && !work.entries.empty()) {
     applied_time_ = work.entries.back().time;
   }
   // The work may have asked its leader for keys after the term had ended.
   if (work.hard_state.term != log_.hard_state().term) {
     applier_.forget_fetched();
   }
-  is_checked_ = is_checked_ || work.outcome == Outcome::Ahead || work.outcome == Outcome::Damaged;
+  is_checked_ = is_checked_ || work.outcome == Ahead || work.outcome == Damaged;
   end(work);
 }
 
