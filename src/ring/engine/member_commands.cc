@@ -165,7 +165,7 @@ NodeId find_missing_owner(const Node& node, const Range& range, const Owner& new
       missing = owner.id;
     }
   }
-  return 2 * ready > owners ? 0 : missing;
+  return 2 * ready > owners ? NodeId() : missing;
 }
 
 /// Changes the members of a ring that has no list. Its nodes merge their rosters without a vote, so
@@ -277,7 +277,8 @@ std::string delay_of_addition(const Node& node, const Change& change) {
   const auto layout = node.context.roster.lay_out_with(change.entry);
   for (const Range& range : layout ? (*layout)->ranges() : std::span<const Range>()) {
     const Owner* const newcomer = range.find(id);
-    const NodeId missing = newcomer == nullptr ? 0 : find_missing_owner(node, range, *newcomer);
+    const NodeId missing =
+        newcomer == nullptr ? NodeId() : find_missing_owner(node, range, *newcomer);
     if (missing != 0) {
       return "it does not replace " + node.context.name(missing) +
              ", without which its keys would have no majority; give it that member's rack and "

@@ -51,7 +51,7 @@ NodeId find_needed_source(const Node& node, const Range& range, const Owner& rec
       down = node.context.peers.is_up(owner.id) ? down : owner.id;
     }
   }
-  return 2 * complete >= node.context.layout().rack_count(recovering.datacenter) ? 0 : down;
+  return 2 * complete >= node.context.layout().rack_count(recovering.datacenter) ? NodeId() : down;
 }
 
 }  // namespace
@@ -84,7 +84,7 @@ std::string advise_on_blocked_peer(const Node& node) {
     for (const Owner& owner : range.owners) {
       const bool is_recovering =
           node.context.peers.in_step(owner.id) != nullptr && !has_all_keys(node, owner.id, range);
-      if (const NodeId source = is_recovering ? find_needed_source(node, range, owner) : 0) {
+      if (const NodeId source = is_recovering ? find_needed_source(node, range, owner) : NodeId()) {
         return fmt::format(
             "the recovery of {0} needs {1}; bring that back, or accept the loss of what only it "
             "has, and run `kvferry ring force` on {0}",

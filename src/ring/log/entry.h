@@ -111,7 +111,7 @@ struct HardState {
 
   static auto fields(auto& self) {
     return std::tuple_cat(std::tie(self.standing),
-                          std::tuple(WithExtra{self.term, self.flush_time}),
+                          std::tuple(WithExtra{self.term.value, self.flush_time}),
                           std::tie(self.voted_for, self.position, self.time, self.lineage,
                                    self.incarnations, self.provenance));
   }

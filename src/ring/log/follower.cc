@@ -22,8 +22,8 @@ LeaderNews Follower::news() const {
   // Before it has joined, a follower reports only entries of the leader's term. The leader may lack
   // its others, and would then search too little of its tail for a retry.
   const Position& own = context_.hard_state().position;
-  const Sequence known = own.term == context_.hard_state().term ? own.sequence : 0;
-  return {.leader = hears_leader() ? context_.group.members[leader_].id : 0,
+  const Sequence known = own.term == context_.hard_state().term ? own.sequence : Sequence();
+  return {.leader = hears_leader() ? context_.group.members[leader_].id : NodeId(),
           .position = {context_.hard_state().term, stage_ == Stage::Joining ? known : applied()}};
 }
 
@@ -77,7 +77,8 @@ void Follower::on_message(Append&& append) {
   heard_at_ = context_.now;
   round_ = std::max(round_, append.round);
   stable_ = std::max(stable_, append.stable);
-  const Sequence last = append.entries.empty() ? 0 : append.entries.back().position.sequence;
+  const Sequence last =
+      append.entries.empty() ? Sequence() : append.entries.back().position.sequence;
   leader_synced_ = std::max(leader_synced_, append.synced.value_or(last));
   // The follower drops entries behind a gap silently, and reports the gap at the next heartbeat. A
   // report for each Append would make the leader repeat the entries many times.
@@ -263,7 +264,7 @@ void Follower::hold_own_answers(const Work& work) {
 /// only, and a leader that crashes could replace it together with the third voter.
 void Follower::answer_own_clients() {
   const Sequence limit =
-      context_.tuning.has(Safeguard::AnswerAfterSync) ? leader_synced_ : kCounterMax;
+      context_.tuning.has(Safeguard::AnswerAfterSync) ? leader_synced_ : Sequence(kCounterMax);
   auto held = held_answers_.begin();
   for (; held != held_answers_.end() && held->sequence <= limit; ++held) {
     KVF_CHECK(held->sequence <= leader_synced_ || !context_.tuning.has(Safeguard::AnswerAfterSync));
@@ -280,14 +281,14 @@ void Follower::answer_own_clients() {
 /// such an entry in a crash would otherwise look like a store that was put back, and this replica
 /// would refuse to follow it.
 Sequence Follower::commit_limit() const {
-  return context_.tuning.has(Safeguard::CommitAfterSync) ? leader_synced_ : kCounterMax;
+  return context_.tuning.has(Safeguard::CommitAfterSync) ? leader_synced_ : Sequence(kCounterMax);
 }
 
 /// Records the commit of the entries that this replica has stored before its leader.
 void Follower::note_commits() {
   if (ahead_until_ != 0) {
     guard_.note_committed(std::min(ahead_until_, commit_limit()));
-    ahead_until_ = ahead_until_ > commit_limit() ? ahead_until_ : 0;
+    ahead_until_ = ahead_until_ > commit_limit() ? ahead_until_ : Sequence();
   }
 }
 
@@ -345,8 +346,8 @@ void Follower::report() {
       !context_.tuning.has(Safeguard::NoConfirmingWhileCopying);
   const Progress progress{.term = context_.hard_state().term,
                           .round = round_,
-                          .received = has_joined ? received_.sequence : 0,
-                          .stored = has_joined ? applied() : 0,
+                          .received = has_joined ? received_.sequence : Sequence(),
+                          .stored = has_joined ? applied() : Sequence(),
                           .skipped = skipped_,
                           .wants_entries = has_joined,
                           .has_gap = std::exchange(has_gap_, false),

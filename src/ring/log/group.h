@@ -16,7 +16,7 @@
 namespace kvferry::convergence::log {
 
 /// An index of Group::members.
-using MemberIndex = std::size_t;
+using MemberIndex = base::Tagged<struct MemberIndexTag, std::size_t>;
 /// One bit for each Member::datacenter.
 using Datacenters = std::uint64_t;
 
@@ -33,8 +33,9 @@ struct Group {
 
   std::optional<MemberIndex> find(NodeId id) const noexcept {
     const auto found = std::ranges::find(members, id, &Member::id);
-    return found == members.end() ? std::nullopt
-                                  : std::optional<MemberIndex>(found - members.begin());
+    return found == members.end()
+               ? std::nullopt
+               : std::optional<MemberIndex>(static_cast<std::size_t>(found - members.begin()));
   }
   bool is_voter(MemberIndex index) const noexcept {
     return members[index].datacenter == ordering_datacenter;

@@ -216,7 +216,7 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
     // commit. Otherwise it could return a value that is later rolled back. The store knows only
     // which keys this term has written, so every read also waits for the term's first entry.
     waiter.sequence =
-        context_.tuning.has(Safeguard::ReadAfterCommit) ? std::max(sequence, first_) : 0;
+        context_.tuning.has(Safeguard::ReadAfterCommit) ? std::max(sequence, first_) : Sequence();
   }
   return waiter;
 }
@@ -270,7 +270,7 @@ Sequence Leader::committed() const {
   const Sequence stored = tracker_.confirmed();
   KVF_CHECK(stored <= context_.hard_state().position.sequence ||
             !context_.tuning.has(Safeguard::CountAfterSync));
-  return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : 0;
+  return stored >= first_ || !context_.tuning.has(Safeguard::CommitInOwnTerm) ? stored : Sequence();
 }
 
 /// A client that names other datacenters expects its write to survive the loss of this one.
@@ -356,9 +356,9 @@ bool Leader::is_busy() const {
 
 std::optional<MemberIndex> Leader::find_successor(bool is_leaving) const {
   const Tuning& tuning = context_.tuning;
-  const MemberIndex preferred_end = tuning.balances_leaders ? context_.self : 0;
-  for (MemberIndex index = 0; index < (is_leaving ? context_.group.members.size() : preferred_end);
-       ++index) {
+  const MemberIndex preferred_end = tuning.balances_leaders ? context_.self : MemberIndex();
+  for (MemberIndex index = 0;
+       index < (is_leaving ? MemberIndex(context_.group.members.size()) : preferred_end); ++index) {
     const base::Millis delay =
         is_leaving ? base::Millis(0) : context_.returns.delay_of(index, context_.now, tuning);
     const auto& fit_since = tracker_.of(index).fit_since;

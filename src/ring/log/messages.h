@@ -38,7 +38,7 @@ struct Heartbeat {
   std::uint64_t flush_time = 0;            // As in HardState, at `last`.
 
   static auto fields(auto& self) {
-    return std::tuple_cat(std::tuple(WithExtra{self.term, self.flush_time}),
+    return std::tuple_cat(std::tuple(WithExtra{self.term.value, self.flush_time}),
                           std::tie(self.round, self.lineage, self.oldest, self.sent, self.last,
                                    self.time, self.stable, self.provenance));
   }

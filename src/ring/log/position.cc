@@ -28,7 +28,8 @@ std::optional<Sequence> Lineage::end_of(Term term) const noexcept {
   if (start == starts_.end()) {
     return std::nullopt;
   }
-  return ++start == starts_.end() ? std::numeric_limits<Sequence>::max() : start->sequence - 1;
+  return ++start == starts_.end() ? Sequence(std::numeric_limits<Sequence>::max())
+                                  : start->sequence - 1;
 }
 
 bool Lineage::contains(const Position& position) const noexcept {

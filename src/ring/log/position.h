@@ -12,15 +12,17 @@
 #include <tuple>
 #include <vector>
 
+#include "core/base/tagged.h"
+
 namespace kvferry::convergence::log {
 
-using Term = std::uint32_t;
+using Term = base::Tagged<struct TermTag, std::uint32_t>;
 /// Numbers the entries of a log from 1, across all terms.
-using Sequence = std::uint64_t;
+using Sequence = base::Tagged<struct SequenceTag, std::uint64_t>;
 
 /// Numbers from other nodes and from the store stay far enough from the end of their range to be
 /// counted up.
-inline constexpr Term kTermMax = std::numeric_limits<Term>::max() / 2;
+inline constexpr Term kTermMax = std::numeric_limits<std::uint32_t>::max() / 2;
 inline constexpr std::uint64_t kCounterMax = std::numeric_limits<std::uint64_t>::max() / 2;
 
 /// A log without entries is at the zero position.

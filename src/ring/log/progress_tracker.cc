@@ -129,7 +129,7 @@ void ProgressTracker::add_synced(MemberIndex index, Append& append) {
   }
   KVF_CHECK(!has_unsynced || append.synced ||
             !context_.tuning.has(Safeguard::UnsyncedNeedsProtocol));
-  follower.unsynced = follower.sent > synced() ? follower.sent : 0;
+  follower.unsynced = follower.sent > synced() ? follower.sent : Sequence();
   follower.awaits_sync = false;
 }
 

@@ -61,7 +61,7 @@ void Registrar::step() {
       // With a lower term, the replica could confirm the entries of a deposed leader. It may now
       // follow and vote in later terms, but it cannot lead or be a witness until it has copied.
       hard_state.standing = Standing::Emptied;
-      hard_state.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : 0;
+      hard_state.term = context_.tuning.has(Safeguard::LearnTermAfterLoss) ? term_ : Term();
       hard_state.voted_for = context_.id();  // It may have voted in this term.
     }
   } else if (context_.now >= repeat_at_) {

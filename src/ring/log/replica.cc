@@ -42,11 +42,11 @@ LeaderNews Replica::news() const {
 Term Replica::confirmed_term() const {
   const bool confirms =
       follower_ && follower_->is_in_step() && context_.group.is_voter(context_.self);
-  return confirms ? hard_state().term : 0;
+  return confirms ? hard_state().term : Term();
 }
 
-std::vector<Sequence> Replica::lags() const {
-  std::vector<Sequence> lags;
+std::vector<std::uint64_t> Replica::lags() const {
+  std::vector<std::uint64_t> lags;
   for (MemberIndex index = 0; leader_ && index < context_.group.members.size(); ++index) {
     // A follower may be ahead of the leader's fsync.
     const Sequence last = hard_state().position.sequence;
@@ -58,7 +58,7 @@ std::vector<Sequence> Replica::lags() const {
 
 NodeId Replica::rival() const {
   const std::optional<MemberIndex> rival = guard_.rival();
-  return rival ? context_.group.members[*rival].id : 0;
+  return rival ? context_.group.members[*rival].id : NodeId();
 }
 
 /// The replica takes neither entries nor a term from such a history, and gives it no vote.

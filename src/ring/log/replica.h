@@ -109,7 +109,7 @@ class Replica {
   Term confirmed_term() const;
   /// On the leader, by member index, how many entries each member has yet to confirm. Otherwise
   /// empty.
-  std::vector<Sequence> lags() const;
+  std::vector<std::uint64_t> lags() const;
 
  private:
   /// Passes a message of another member to the role that it is for.

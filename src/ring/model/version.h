@@ -12,11 +12,13 @@
 #include <string_view>
 #include <tuple>
 
+#include "core/base/tagged.h"
+
 namespace kvferry::convergence {
 
 /// Identifies a ring member: a hash of its datacenter, rack and tokens. A replacement node has the
 /// id of its predecessor.
-using NodeId = std::uint64_t;
+using NodeId = base::Tagged<struct NodeIdTag, std::uint64_t>;
 
 /// A reading of a hybrid logical clock. The zero stamp precedes all issued ones.
 struct Stamp {

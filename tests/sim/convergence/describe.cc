@@ -65,6 +65,10 @@ class Printer {
     put(pair.number);
     put(pair.extra);
   }
+  template <typename Tag, typename Integer>
+  void put(const base::Tagged<Tag, Integer>& number) {
+    put(number.value);
+  }
   template <Composite T>
   void put(const T& value) {
     text_ += '(';

@@ -27,7 +27,7 @@ bool has_entries(const Sent& sent) {
 }
 
 log::Term term_of(LogStage& stage) {
-  return static_cast<log::Term>(stage.report(0).ranges.at(0).term);
+  return static_cast<std::uint32_t>(stage.report(0).ranges.at(0).term);
 }
 
 /// Lets seats 1 and 2 elect seat 1, while seat 0 still leads.

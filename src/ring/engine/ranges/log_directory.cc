@@ -72,7 +72,7 @@ void LogDirectory::set_own_statuses(std::vector<RangeStatus> statuses) {
 
 NodeId LogDirectory::last_leader_of(const LogRange& range) const {
   const auto found = last_leaders_.find(range.shape);
-  return found == last_leaders_.end() ? 0 : found->second;
+  return found == last_leaders_.end() ? NodeId() : found->second;
 }
 
 const RangeTail* LogDirectory::tail_of(NodeId id, const LogRange& range) const {
@@ -125,7 +125,7 @@ const RangeStatus* LogDirectory::leader_status_of(const LogRange& range) const {
   for (const NodeId voter : range.voters) {
     const RangeStatus* const status = status_of(voter, range);
     if (status != nullptr && status->leader != 0 && node_.peers.is_responsive(voter)) {
-      const std::pair rank(status->config.ballot, status->term);
+      const std::pair rank(status->config.ballot, log::Term(status->term));
       found = rank > latest || (rank == latest && status->leader == voter) ? status : found;
       latest = std::max(latest, rank);
     }

@@ -157,7 +157,7 @@ NodeId LogTransport::next_hop(NodeId to) const {
   if (is_prompt(to) && !suspected_until_.contains(to)) {
     return to;
   }
-  NodeId hop = node_.peers.is_up(to) ? to : 0;
+  NodeId hop = node_.peers.is_up(to) ? to : NodeId();
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.status(id);
     const bool reaches_receiver =

@@ -117,7 +117,7 @@ RefillPlan Refill::plan() const {
       sources.push_back(describe(owner.id, range));
     }
     // A closed store goes first, because the others wait for it.
-    plan.add_range(node_.state.is_ready() ? node_.self() : 0, sources);
+    plan.add_range(node_.state.is_ready() ? node_.self() : NodeId(), sources);
   }
   if (is_needed_by_new_owners() || node_.layout().owned().empty()) {
     return {.verdict = RefillPlan::Verdict::Wait, .is_dispensable = false};

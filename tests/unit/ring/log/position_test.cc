@@ -37,7 +37,7 @@ TEST(Lineage, TheLastCommonPositionIsWhereTheShorterPartOfASharedTermEnds) {
 TEST(Lineage, OldTermsAreForgotten) {
   Lineage lineage;
   for (Term term = 1; term <= kLineageTermsMax + 1; ++term) {
-    lineage.extend({term, term});
+    lineage.extend({term, term.value});
   }
   EXPECT_TRUE(lineage.is_well_formed());
   EXPECT_FALSE(lineage.contains({1, 1}));

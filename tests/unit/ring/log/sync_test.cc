@@ -50,7 +50,7 @@ TEST_F(SlowFsync, TheLeaderCountsItselfOnlyAfterItsFsync) {
   EXPECT_EQ(rig_.node(2).stored.position.sequence, 2U);
   EXPECT_EQ(rig_.last_sent<Heartbeat>(1, 2).last.sequence, 1U);
   EXPECT_EQ(committed_on(1), 1U);
-  EXPECT_EQ(rig_.replica(1).lags(), (std::vector<Sequence>{0, 0, 0}));
+  EXPECT_EQ(rig_.replica(1).lags(), (std::vector<std::uint64_t>{0, 0, 0}));
   EXPECT_EQ(rig_.replies(1), Texts{});
   end_fsync();
   EXPECT_EQ(committed_on(1), 2U);

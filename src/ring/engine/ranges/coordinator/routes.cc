@@ -86,7 +86,7 @@ void Routes::pump() {
     }
     route->is_touched = false;
     route->submitter.step(node_.environment.now(),
-                          replica == nullptr ? 0 : replica->log().confirmed_term());
+                          replica == nullptr ? log::Term() : replica->log().confirmed_term());
   }
   touched_.clear();
 }

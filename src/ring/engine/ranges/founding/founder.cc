@@ -100,7 +100,7 @@ std::optional<base::Millis> Founder::patience() const {
   if (!led.is_zero() && led >= promise) {
     return std::nullopt;
   }
-  const NodeId last_leader = ballot.is_zero() ? directory_.last_leader_of(range_) : 0;
+  const NodeId last_leader = ballot.is_zero() ? directory_.last_leader_of(range_) : NodeId();
   // After a flush, the range's leader founds the next log, so that clients keep their primary. It
   // first lets the other voters empty their stores, because they answer no survey until then.
   if (last_leader == node_.self()) {
@@ -130,7 +130,7 @@ void Founder::step() {
   // An operator's command must not cover the writes of a leader that goes on serving.
   const bool is_recent = node_.environment.now() - forced_at_ <
                          node_.settings.log.election_timeout * kTimeoutsOfForceMax;
-  chosen_ = is_recent ? chosen_ : 0;
+  chosen_ = is_recent ? chosen_ : NodeId();
   const std::optional<base::Millis> delay = patience();
   if (!delay) {
     needed_since_.reset();

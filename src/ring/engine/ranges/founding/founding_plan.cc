@@ -21,7 +21,7 @@ std::size_t witnesses_of(const std::vector<NodeId>& voters) {
 NodeId awaited_among(const SurveyResult& result, std::vector<NodeId> voters) {
   const std::size_t witnesses = witnesses_of(voters);
   std::erase_if(voters, [&](NodeId voter) { return result.replies.contains(voter); });
-  return voters.size() >= witnesses ? voters.front() : 0;
+  return voters.size() >= witnesses ? voters.front() : NodeId();
 }
 
 /// Divides the places so that each node has at most one stored replica in each piece.
@@ -112,7 +112,7 @@ class PiecePlanner {
 
   NodeId find_absent(const std::vector<NodeId>& voters) const {
     const auto absent = std::ranges::find_first_of(voters, result_.absent);
-    return absent == voters.end() ? 0 : *absent;
+    return absent == voters.end() ? NodeId() : *absent;
   }
 
   /// Returns an absent voter whose data could spare the range a merge, or 0. A damaged store does
@@ -232,13 +232,14 @@ class PiecePlanner {
     std::set<NodeId> sources(result_.voters.begin(), result_.voters.end());
     for (const auto& [ballot, config] : configs_) {
       std::ranges::copy(authorities_of(*config), std::inserter(sources, sources.end()));
-      const NodeId awaited = repeats_merge ? 0 : find_awaited(config->voters, best.has_value());
+      const NodeId awaited =
+          repeats_merge ? NodeId() : find_awaited(config->voters, best.has_value());
       plan.awaited = std::max(plan.awaited, awaited);
     }
     if (!best && !configs_.empty() && settings_.has(Safeguard::RemovedVoter)) {
       const std::vector<NodeId>& voters = configs_.rbegin()->second->voters;
       const auto removed = std::ranges::find_first_of(voters, result_.removed);
-      plan.awaited = std::max(plan.awaited, removed == voters.end() ? 0 : *removed);
+      plan.awaited = std::max(plan.awaited, removed == voters.end() ? NodeId() : *removed);
     }
     const std::optional<NodeId> highest = find_highest_position();
     std::size_t complete = 0;
@@ -319,7 +320,7 @@ NodeId awaited_for_majority(const SurveyResult& undoubted) {
       awaited = voter;
     }
   }
-  return 2 * intact > undoubted.voters.size() ? awaited : 0;
+  return 2 * intact > undoubted.voters.size() ? awaited : NodeId();
 }
 
 }  // namespace

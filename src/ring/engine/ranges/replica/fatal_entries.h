@@ -30,7 +30,7 @@ class FatalEntries {
     std::erase_if(losses_, [&](const auto& one) { return now - one.second.at > 2 * pause_; });
     Loss& loss = losses_[ballot];
     const bool is_repeated = loss.first == first;
-    loss = {.first = first, .at = now, .ignored = is_repeated ? leader : 0};
+    loss = {.first = first, .at = now, .ignored = is_repeated ? leader : NodeId()};
     return is_repeated;
   }
 

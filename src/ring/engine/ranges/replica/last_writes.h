@@ -38,7 +38,7 @@ class LastWrites {
   }
 
   log::Sequence of(std::string_view key) const {
-    return slots_.empty() ? 0 : std::max(opaque_, slots_[slot_of(key)]);
+    return slots_.empty() ? log::Sequence() : std::max(opaque_, slots_[slot_of(key)]);
   }
 
  private:

@@ -103,7 +103,7 @@ NodeId RangeLogs::find_rival_successor(const LogRange& range) const {
   const bool is_rival =
       latest != nullptr &&
       would_discard_commit(range, *latest, history_in(directory_.tail_of(announcer, range)));
-  return is_rival ? announcer : 0;
+  return is_rival ? announcer : NodeId();
 }
 
 NodeId RangeLogs::find_rival(const LogRange& range, const RangeStatus& status) const {
@@ -112,7 +112,7 @@ NodeId RangeLogs::find_rival(const LogRange& range, const RangeStatus& status) c
     return replica->log().rival();
   }
   const auto founder = founders_.find(range.shape);
-  return founder == founders_.end() ? 0 : founder->second->rival();
+  return founder == founders_.end() ? NodeId() : founder->second->rival();
 }
 
 void RangeLogs::set_rivals(std::map<std::uint64_t, NodeId> rivals) {
