@@ -9,12 +9,12 @@
 
 #include "core/protocol/memcache/request_parser.h"
 #include "fuzz/fuzz_support.h"
-#include "ring/stores/dialect.h"
-#include "ring/stores/memcached_dump.h"
+#include "ring/stores/memcached/memcached_dump.h"
 #include "ring/stores/redis_log/redis_recorder.h"
 #include "ring/stores/redis_log/script_report.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/saved_state.h"
+#include "ring/stores/table/dialect.h"
 #include "ring/stores/values.h"
 
 namespace kvferry::convergence {

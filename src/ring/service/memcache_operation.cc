@@ -10,7 +10,7 @@
 #include "core/protocol/memcache/storage_args.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "proxy/backend/request_bytes.h"
-#include "ring/stores/dialect.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
-#include "ring/stores/dialect.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -20,13 +20,13 @@
 #include "core/base/store_keys.h"
 #include "ring/stores/clock_shift.h"
 #include "ring/stores/command_reach.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 #include "ring/stores/saved_state.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/server_group.h"
 #include "ring/stores/strings/script_terms.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -18,8 +18,8 @@
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
 #include "ring/model/batch.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/table/dialect.h"
 #include "ring/stores/values.h"
 
 namespace kvferry::convergence {
@@ -36,7 +36,15 @@ Expiry shifted_expiry(Expiry expiry, std::int64_t seconds) noexcept {
   return shifted_time(expiry, seconds * kMillisPerSecond);
 }
 
-/// Returns how many units of word `at` make a second if it is an absolute time, and otherwise 0.
+/// These return how many units of word `at` make a second if it is an absolute time, and otherwise
+/// 0.
+std::int64_t absolute_time_unit(const redis::SetOptions& options, std::size_t at) {
+  if (!options.form || options.form->is_relative || options.expiry_at != at) {
+    return 0;
+  }
+  return options.form->is_in_seconds ? 1 : kMillisPerSecond;
+}
+
 std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::size_t at) {
   const auto is = [words](std::size_t index, std::string_view name) {
     return resp::is_word(words[index], name);
@@ -53,12 +61,8 @@ std::int64_t absolute_time_unit(std::span<const std::string_view> words, std::si
     return at > 4 && is(at - 1, "time") ? kMillisPerSecond : 0;
   }
   if (is(0, "set") || is(0, "getex")) {
-    const redis::SetOptions options =
-        is(0, "set") ? redis::set_options_of(words) : redis::getex_options_of(words);
-    if (!options.form || options.form->is_relative || options.expiry_at != at) {
-      return 0;
-    }
-    return options.form->is_in_seconds ? 1 : kMillisPerSecond;
+    return absolute_time_unit(
+        is(0, "set") ? redis::set_options_of(words) : redis::getex_options_of(words), at);
   }
   const bool is_option = (is(0, "hsetex") || is(0, "hgetex")) && at > 2 && !has(2, at, "fields");
   if (is_option ? is(at - 1, "exat") : at == 2 && (is(0, "expireat") || is(0, "hexpireat"))) {

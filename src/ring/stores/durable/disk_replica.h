@@ -15,9 +15,9 @@
 #include <string_view>
 
 #include "ring/model/store.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/durable/known_records.h"
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/dialect.h"
+#include "ring/stores/table/version_table.h"
 #include "store/durable/transaction.h"
 
 namespace kvferry::convergence {

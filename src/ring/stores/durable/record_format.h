@@ -20,7 +20,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/version_table.h"
 
 namespace kvferry::convergence {
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <string_view>
 
-#include "ring/stores/redis_link.h"
-#include "ring/stores/redis_reads.h"
+#include "ring/stores/redis/redis_link.h"
+#include "ring/stores/redis/redis_reads.h"
 
 namespace kvferry::convergence {
 

@@ -16,9 +16,9 @@
 #include <string>
 #include <vector>
 
+#include "ring/stores/redis/redis_link.h"
+#include "ring/stores/redis/redis_reads.h"
 #include "ring/stores/redis_copy/redis_copy.h"
-#include "ring/stores/redis_link.h"
-#include "ring/stores/redis_reads.h"
 
 namespace kvferry::convergence {
 

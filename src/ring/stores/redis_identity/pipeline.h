@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

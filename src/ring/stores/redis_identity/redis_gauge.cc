@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "ring/stores/redis_info.h"
+#include "ring/stores/redis/redis_info.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

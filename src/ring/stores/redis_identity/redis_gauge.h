@@ -11,8 +11,8 @@
 #include <string_view>
 
 #include "core/base/delegate.h"
+#include "ring/stores/redis/redis_link.h"
 #include "ring/stores/redis_identity/pipeline.h"
-#include "ring/stores/redis_link.h"
 
 namespace kvferry::convergence {
 

@@ -6,10 +6,10 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/resp/request_writer.h"
-#include "ring/stores/redis_info.h"
+#include "ring/stores/redis/redis_info.h"
+#include "ring/stores/redis/redis_scripts.h"
+#include "ring/stores/redis/redis_writes.h"
 #include "ring/stores/redis_log/redis_recorder.h"
-#include "ring/stores/redis_scripts.h"
-#include "ring/stores/redis_writes.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -22,11 +22,11 @@
 #include <vector>
 
 #include "core/base/delegate.h"
+#include "ring/stores/redis/redis_link.h"
 #include "ring/stores/redis_identity/opening_verdict.h"
 #include "ring/stores/redis_identity/redis_gauge.h"
 #include "ring/stores/redis_identity/redis_state_key.h"
 #include "ring/stores/redis_identity/redis_tenancy.h"
-#include "ring/stores/redis_link.h"
 #include "ring/stores/saved_state.h"
 
 namespace kvferry::convergence {

@@ -3,8 +3,8 @@
 #include <initializer_list>
 #include <utility>
 
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/redis_identity/redis_gauge.h"
-#include "ring/stores/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 #include "ring/stores/saved_state.h"
 
 namespace kvferry::convergence {

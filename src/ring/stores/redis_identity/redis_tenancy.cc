@@ -7,7 +7,7 @@
 
 #include "core/base/number_text.h"
 #include "ring/model/node_state.h"
-#include "ring/stores/redis_info.h"
+#include "ring/stores/redis/redis_info.h"
 #include "ring/stores/saved_state.h"
 
 namespace kvferry::convergence {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_ids.h"
-#include "ring/stores/redis_info.h"
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_info.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

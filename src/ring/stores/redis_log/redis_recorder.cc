@@ -13,7 +13,7 @@
 #include "core/protocol/resp/words.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/channel.h"
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 #include "ring/stores/redis_log/script_wrapper.h"
 #include "ring/stores/resp_text.h"
 
@@ -188,14 +188,14 @@ bool RedisRecorder::awaits_compile_check(const WrappedScript& script) const noex
 void RedisRecorder::append_call(std::string& out, WrappedScript& script,
                                 const redis::Command& command, RedisWords words,
                                 const ScriptTerms& terms) {
-  using Stage = WrappedScript::Stage;
+  using enum WrappedScript::Stage;
   KVF_CHECK(!script.text.empty() && !terms.mode.empty());
-  if (script.stage == Stage::Compiled && catalog_.may_cache(script.calls)) {
+  if (script.stage == Compiled && catalog_.may_cache(script.calls)) {
     catalog_.on_cached(script.text.size());
-    script.stage = Stage::Cached;
+    script.stage = Cached;
   }
   const std::string_view name = (command.flags & redis::kReadonly) != 0 ? "EVAL_RO" : "EVAL";
-  if (script.stage == Stage::Cached) {
+  if (script.stage == Cached) {
     script.sent_at = ++texts_sent;
     append_script_call(out, {name, script.text}, words, terms);
     return;

@@ -6,7 +6,7 @@
 #include "core/base/check.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

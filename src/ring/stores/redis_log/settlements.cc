@@ -1,8 +1,8 @@
 #include "ring/stores/redis_log/settlements.h"
 
 #include "core/protocol/resp/reply_cursor.h"
-#include "ring/stores/redis_link.h"
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_link.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/redis_log/redis_recorder.h"
 #include "ring/stores/redis_log/redis_work.h"
-#include "ring/stores/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -10,8 +10,8 @@
 
 #include "ring/model/batch.h"
 #include "ring/model/store.h"
-#include "ring/stores/dialect.h"
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/dialect.h"
+#include "ring/stores/table/version_table.h"
 
 namespace kvferry::convergence {
 

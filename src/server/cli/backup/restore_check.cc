@@ -11,8 +11,8 @@
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
 #include "ring/service/keyspace_requests.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
+#include "ring/stores/table/dialect.h"
 #include "ring/stores/values.h"
 #include "server/cli/backup/transfer_text.h"
 

@@ -5,7 +5,7 @@
 #include <sys/resource.h>
 
 #include "ring/model/batch.h"
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/version_table.h"
 #include "tests/unit/ring/stores/store_rig.h"
 
 namespace kvferry::convergence::string_log_test {
@@ -293,7 +293,7 @@ TEST_P(StringLog, AnEditOfALargeValueIsSmallAndAFollowerWithoutTheValueMissesIt)
 
 TEST_P(StringLog, BadRequestsAndEffectsFailAlone) {
   Node node(GetParam(), false);
-  const std::string key(300, 'k');
+  const std::string key(5000, 'k');
   const std::string error = node.line("-ERR", "CLIENT_ERROR");
   EXPECT_THAT(
       node.lead_bytes(encode(LogRequest{LogRequest::Kind::Update, {"k"}, "*2\r\nx"}) +
@@ -425,11 +425,12 @@ TEST(TableLog, AFullTableRefusesATransactionAsAWhole) {
 }
 
 TEST(StringLogStandIn, ServesOnlyCommandsThatNeedNoKeyAndChangeNothing) {
+  const std::string too_long(5000, 'k');
   for (const rig::Kind& kind : {rig::kEmbeddedRedis, rig::kDurableRedis}) {
     Node node(kind);
     std::string bytes = requests_of({"SET k 1"});
     for (const char* line : {"PING", "ECHO a", "FLUSHDB", "DBSIZE"}) {
-      bytes += encode(LogRequest{.keys = {""}, .command = command_of(line)});
+      bytes += encode(LogRequest{.keys = {too_long}, .command = command_of(line)});
     }
     EXPECT_THAT(node.lead_bytes(bytes),
                 ElementsAre("+OK\r\n", "+PONG\r\n", "$1\r\na\r\n", StartsWith("-ERR"), ":1\r\n"));

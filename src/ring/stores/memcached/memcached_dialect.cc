@@ -12,9 +12,9 @@
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/memcache/storage_args.h"
 #include "core/protocol/memcache/token_walker.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/server_store.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -1,4 +1,4 @@
-#include "ring/stores/redis_digest.h"
+#include "ring/stores/redis/redis_digest.h"
 
 #include <algorithm>
 #include <memory>

@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 
 namespace kvferry::convergence {
 

@@ -1,4 +1,4 @@
-#include "ring/stores/memcached_dump.h"
+#include "ring/stores/memcached/memcached_dump.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "ring/stores/table_store.h"
+#include "ring/stores/table/table_store.h"
 
 #include <algorithm>
 #include <cstdlib>

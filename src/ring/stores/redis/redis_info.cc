@@ -1,4 +1,4 @@
-#include "ring/stores/redis_info.h"
+#include "ring/stores/redis/redis_info.h"
 
 #include <algorithm>
 #include <vector>

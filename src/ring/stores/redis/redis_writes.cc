@@ -1,11 +1,11 @@
-#include "ring/stores/redis_writes.h"
+#include "ring/stores/redis/redis_writes.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "core/protocol/redis_commands/command_table.h"
 #include "ring/model/codec.h"
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

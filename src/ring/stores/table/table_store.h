@@ -22,10 +22,10 @@
 
 #include "ring/stores/channel.h"
 #include "ring/stores/channel_gate.h"
-#include "ring/stores/dialect.h"
 #include "ring/stores/server_store.h"
 #include "ring/stores/strings/items.h"
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/dialect.h"
+#include "ring/stores/table/version_table.h"
 
 namespace kvferry::convergence {
 

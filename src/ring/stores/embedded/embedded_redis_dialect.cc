@@ -2,10 +2,10 @@
 
 #include "core/base/store_keys.h"
 #include "ring/model/key_name.h"
-#include "ring/stores/dialect.h"
-#include "ring/stores/embedded_channel.h"
+#include "ring/stores/embedded/embedded_channel.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/script_terms.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

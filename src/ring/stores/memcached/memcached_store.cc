@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "core/base/number_text.h"
-#include "ring/stores/memcached_dump.h"
+#include "ring/stores/memcached/memcached_dump.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/saved_state.h"
-#include "ring/stores/table_store.h"
+#include "ring/stores/table/table_store.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -1,9 +1,9 @@
-#include "ring/stores/redis_reads.h"
+#include "ring/stores/redis/redis_reads.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -1,4 +1,4 @@
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/version_table.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "ring/stores/embedded_channel.h"
+#include "ring/stores/embedded/embedded_channel.h"
 
 #include <algorithm>
 #include <iterator>
@@ -10,7 +10,7 @@
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/request.h"
-#include "ring/stores/dialect.h"
+#include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
 namespace {

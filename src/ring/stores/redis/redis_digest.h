@@ -7,8 +7,8 @@
 #include <span>
 #include <string>
 
-#include "ring/stores/redis_link.h"
-#include "ring/stores/redis_reads.h"
+#include "ring/stores/redis/redis_link.h"
+#include "ring/stores/redis/redis_reads.h"
 
 namespace kvferry::convergence {
 

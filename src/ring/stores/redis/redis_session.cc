@@ -1,4 +1,4 @@
-#include "ring/stores/redis_session.h"
+#include "ring/stores/redis/redis_session.h"
 
 #include <utility>
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 
 namespace kvferry::convergence {
 

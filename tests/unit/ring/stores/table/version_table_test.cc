@@ -1,4 +1,4 @@
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/version_table.h"
 
 #include <string>
 #include <vector>
@@ -9,11 +9,12 @@ namespace kvferry::convergence::version_table_test {
 namespace {
 
 TEST(VersionTable, KeepsTheOtherEntriesOfASegmentWhenOneIsErased) {
-  std::vector<std::string> keys = {std::string(5000, 'k'), ""};
+  std::vector<std::string> keys = {""};
   const std::uint32_t segment = segment_of(keys[0]);
   for (int i = 0; keys.size() < 4; ++i) {
-    if (segment_of(std::to_string(i)) == segment) {
-      keys.push_back(std::to_string(i));
+    const std::string key = std::string(keys.size() == 1 ? 5000 : 0, 'k') + std::to_string(i);
+    if (segment_of(key) == segment) {
+      keys.push_back(key);
     }
   }
   VersionTable table;

@@ -8,7 +8,7 @@
 #include "ring/stores/strings/execution.h"
 #include "ring/stores/strings/peer_limit.h"
 #include "ring/stores/strings/script_terms.h"
-#include "ring/stores/table_store.h"
+#include "ring/stores/table/table_store.h"
 
 namespace kvferry::convergence {
 namespace {

@@ -1,4 +1,4 @@
-#include "ring/stores/version_table.h"
+#include "ring/stores/table/version_table.h"
 #include "tests/unit/ring/stores/store_rig.h"
 
 namespace kvferry::convergence::table_store_test {

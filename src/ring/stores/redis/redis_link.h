@@ -22,9 +22,9 @@
 #include <vector>
 
 #include "ring/model/key_name.h"
+#include "ring/stores/redis/redis_session.h"
 #include "ring/stores/redis_log/recent_versions.h"
 #include "ring/stores/redis_log/settlements.h"
-#include "ring/stores/redis_session.h"
 #include "ring/stores/server_store.h"
 
 namespace kvferry::convergence {

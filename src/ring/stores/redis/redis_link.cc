@@ -1,10 +1,10 @@
-#include "ring/stores/redis_link.h"
+#include "ring/stores/redis/redis_link.h"
 
 #include <algorithm>
 #include <array>
 #include <cstring>
 
-#include "ring/stores/redis_scripts.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {

@@ -8,10 +8,10 @@
 
 #include "core/base/number_text.h"
 #include "ring/model/key_name.h"
-#include "ring/stores/embedded_channel.h"
+#include "ring/stores/embedded/embedded_channel.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/items.h"
-#include "ring/stores/table_store.h"
+#include "ring/stores/table/table_store.h"
 #include "store/cache/store_hold.h"
 #include "store/local/redis_store_target.h"
 
