@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+pytest.register_assert_rewrite("support.memcached_clients", "support.redis_clients")
 
 from support import kvferry as kvferry_support  # noqa: E402
 from support import cpu_report, redis_programs, schedule  # noqa: E402

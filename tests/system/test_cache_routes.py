@@ -8,14 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from support.cache_route_files import LEVELS, TIERS, WARMUP, pools_in
 from support.kvferry import program
 from support.process import wait_for
 from support.wire import storage, value_reply
-from test_routes import config
+from support.route_files import config
 
 STORED, END = b"STORED\r\n", b"END\r\n"
-WARMUP, LEVELS = "warmup: {cold: a, warm: b%s}", "levels: {l1: a, l2: b%s}"
-TIERS = pytest.mark.parametrize("tiers", [WARMUP, LEVELS], ids=["warmup", "levels"])
 MANUAL = Path(__file__).resolve().parents[2] / "docs" / "routes.md"
 
 
@@ -40,10 +39,6 @@ class Cache:
 
     def fails(self, request):
         return self.wire.ask_line(request).startswith(b"SERVER_ERROR")
-
-
-def pools_in(route):
-    return sorted(set(re.findall(r"(?<=[ \[])[abc](?=[,}\]])", route)))
 
 
 @pytest.fixture

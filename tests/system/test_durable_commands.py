@@ -4,7 +4,7 @@ import random
 import threading
 
 import pytest
-from test_redis_store_keys_and_bits import MISTAKES, random_request, replies_to
+from support.key_requests import MISTAKES, random_request, replies_to
 
 from support import binary, differential
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline

@@ -8,7 +8,6 @@ import time
 from pathlib import Path
 
 import pytest
-import test_lua_redis
 
 from support.kvferry import without_read_timeout
 from support.ports import free_port
@@ -349,6 +348,7 @@ def test_near_cache(example):
 
 
 def test_every_example_has_a_test():
-    tested = {name[len("test_"):] for name in [*globals(), *vars(test_lua_redis)] if name.startswith("test_")}
+    tested = {name[len("test_"):] for name in [*globals(), *re.findall(r"def (\w+)", Path(__file__).with_name("test_lua_redis.py").read_text())]
+              if name.startswith("test_")}
     assert {file.stem for file in EXAMPLES.glob("*.lua")} <= tested
     assert len(list(EXAMPLES.glob("*.lua"))) == 17

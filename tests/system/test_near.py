@@ -10,7 +10,7 @@ from support.load import assert_clean
 from support.ports import free_port
 from support.process import wait_for
 from support.wire import Wire, storage, value_reply
-from test_routes import config, reload_and_wait
+from support.route_files import config, reload_and_wait
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "near_cache.yml"
 NEAR = "default: {nearcache: {child: a, ttl: %s}}"

@@ -5,8 +5,8 @@ import time
 import pytest
 from support.process import wait_for
 from support.redis import request
-from test_cache_routes import LEVELS, TIERS, WARMUP, pools_in
-from test_redis_routes import calls_of, config, transact
+from support.cache_route_files import LEVELS, TIERS, WARMUP, pools_in
+from support.redis_route_files import calls_of, config, transact
 
 SEED = ["SET s 5", "SET t x", "HSET h f 1 g 2", "RPUSH l a b", "SADD e 1 2", "ZADD z 1 a", "XADD x 1-1 f v"]
 

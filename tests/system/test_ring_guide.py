@@ -8,13 +8,12 @@ import sys
 import pytest
 
 from support import namespaces
+from support.guide_reader import GUIDE, RUNBOOK, Reader
 from support.kvferry import ROOT, program
 from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
 from support.process import Process
 from support.wire import Wire
 
-GUIDE = ROOT / "docs/ring.md"
-RUNBOOK = ROOT / "docs/ring-runbook.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
@@ -23,25 +22,6 @@ from check_docs import document_block  # noqa: E402
 def without_figures(status: str) -> str:
     """Removes what differs between runs: the members' figures, the leader, and the widths of the columns."""
     return re.sub(" +", " ", re.sub(r"(?m)(  serving|^all \*) .*", r"\1", status))
-
-
-class Reader:
-    def __init__(self, site: PackagedHosts):
-        self.site, self.definitions = site, ""
-
-    def type(self, command: str) -> str:
-        output = self.site.run(self.definitions + command)
-        if re.match(r"export |\w+\(\)", command):
-            self.definitions += command + "\n"
-        return output
-
-    def follow(self, block: str, normalized=str):
-        """Types each line that begins with "$". In its output, a line with "..." stands for any lines."""
-        for step in re.split(r"(?m)^\$ ", block)[1:]:
-            command, _, shown = step.partition("\n")
-            output = self.type(command)
-            pattern = "(.*\n)*".join(map(re.escape, normalized(shown).split("...\n")))
-            assert re.fullmatch(pattern, normalized(output)), f"$ {command}\n{output}"
 
 
 @pytest.fixture(name="reader")

@@ -15,7 +15,7 @@ from support.kvferry import program
 from support.redis import value_of
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
-from test_ring_sentinel_clients import start_writer, wait_for_writes
+from support.sentinel_writers import start_writer, wait_for_writes
 
 OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 REPLICA_FIELDS = [b"flags", b"role-reported", b"master-link-status", b"master-host", b"master-port"]

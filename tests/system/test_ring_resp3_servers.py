@@ -13,7 +13,7 @@ from support.faulty_ring import FaultyRing
 from support.redis import RedisServer
 from support.redis_requests import ROWS, has_keys, requests_for
 from support.ring import engine_in_turn
-from test_redis_differential import SEED, Pair, differences_of, told, whole
+from support.redis_pair import SEED, Pair, differences_of, told, whole
 
 # Random arguments rarely make a valid request for these forms of later servers, whose replies have types of their own.
 NEWER_FORMS = [line.split() for line in (

@@ -3,14 +3,20 @@
 import os
 import re
 import signal
+import sys
 
 import pytest
 
 from support import namespaces
+from support.guide_reader import GUIDE, RUNBOOK, Reader
+from support.kvferry import ROOT
 from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
 from support.process import wait_for
 from support.ring import engine_in_turn
-from test_ring_guide import GUIDE, RUNBOOK, Reader, document_block
+
+sys.path.insert(0, str(ROOT / "tools"))
+
+from check_docs import document_block  # noqa: E402
 
 
 @pytest.fixture(name="start_ring")

@@ -3,51 +3,22 @@
 import contextlib
 import json
 import os
-import time
 
 import pytest
 
-from support import clients, namespaces
+from support import namespaces
 from support.faulty_ring import cannot_accept, cut_off, frozen, killed, unplugged
 from support.frameworks import JobQueue
 from support.kvferry import run
-from support.process import Process, wait_for
+from support.process import wait_for
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelRing
+from support.sentinel_writers import REPLAYS, acknowledged, start_writer, wait_for_writes
 from support.trial_node import PATIENCE_SECONDS, init_ring, start_node, trial_host, wait_healthy
-from test_ring_job_queues import POPPED_JOBS_MAX, drain, run_jobs_through, stores_are_equal
+from support.job_queues import POPPED_JOBS_MAX, drain, run_jobs_through, stores_are_equal
 
 PROGRAMS = ["ioredis.js", "node_redis.js", "redis_py.py", "redis.rb", "predis.php"]
-REPLAYS = ["jedis", "lettuce", "lettuce-master-replica", "go-redis", "rueidis", "stackexchange", "redis-rs"]
 JOBS = 10000 if os.environ.get("KVFERRY_SLOW") else 200
-
-
-def start_writer(name: str, folder, **variables) -> Process:
-    program = clients.program_of(clients.FOLDER / "sentinel" / ("replay.py" if name in REPLAYS else name), folder)
-    return Process([*program, name], folder / (name + ".log"), {**os.environ, **variables})
-
-
-def acknowledged(writer: Process) -> list:
-    assert writer.is_alive(), writer.output()[-2000:]
-    return [line.split()[1] for line in writer.output().split("\n")[:-1] if line.startswith("acknowledged")]
-
-
-def wait_for_writes(writers: dict) -> dict:
-    """Returns the seconds until each client has written again. One reply may have been on its way already."""
-    began, seconds = time.monotonic(), {}
-    before = {name: len(acknowledged(writer)) for name, writer in writers.items()}
-
-    def all_have_written():
-        for name, writer in writers.items():
-            if len(acknowledged(writer)) > before[name] + 2:
-                seconds.setdefault(name, round(time.monotonic() - began, 1))
-        return len(seconds) == len(writers) or time.sleep(0.1)
-
-    try:
-        wait_for(all_have_written, PATIENCE_SECONDS, "all clients write")
-    finally:
-        print("\n".join(name + ": " + writers[name].output()[-1000:] for name in writers if name not in seconds), end="")
-    return seconds
 
 
 @pytest.mark.parametrize("fault, role, has_primary_port", [

@@ -5,8 +5,8 @@ import contextlib
 
 import pymemcache
 import pytest
-import test_clients as memcached_clients
-import test_redis_clients as redis_clients
+from support import memcached_clients
+from support import redis_clients
 
 from support.clients import FOLDER, program_of
 from support.kvferry import Kvferry

@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 
 import pytest
-import test_lua_docs as lua_docs
 
+from support import lua_docs
 from support.memcached import Memcached
 from support.redis import request
 

@@ -11,28 +11,11 @@ from support.kvferry import pool, program
 from support.load import assert_clean, run_load_during
 from support.ports import free_port
 from support.process import wait_for
+from support.route_files import config, reload_and_wait
 from support.wire import Wire, storage, value_reply
 
 EXAMPLE = Path(__file__).resolve().parents[2] / "examples" / "routes.yml"
 LOAD = {"connections": 20, "depth": 4, "warmup": 0, "verify": True, "keys": 2000}
-
-
-def config(entry: str, port: int = 0, workers: int = 2, **pools) -> str:
-    """One entry of `routes` in flow style, without its address, and the pools behind it: ports, or "store"."""
-    lines = ["kvferry:", "  workers: %d" % workers, "  routes:", "    - {listen: 127.0.0.1:%d, %s}" % (port, entry)]
-    for name, servers in pools.items():
-        if servers == "store":
-            lines.append("%s: {protocol: store}" % name)
-        else:
-            lines.append("%s: {protocol: memcache, timeout: 2s, backoff_max: 200ms, servers: [%s]}" % (
-                name, ", ".join("127.0.0.1:%d" % each for each in servers)))
-    return "\n".join(lines) + "\n"
-
-
-def reload_and_wait(proxy, text):
-    before = proxy.log().count("configuration applied")
-    proxy.reload(text)
-    wait_for(lambda: proxy.log().count("configuration applied") > before, 5, "the log tells of the reload")
 
 
 def test_prefixes_choose_the_pool(kvferry, memcached, wire):
