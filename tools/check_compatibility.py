@@ -38,8 +38,8 @@ def unit_tests_of(root):
 
 
 def has_system_test(root, file, function):
-    path = root / "tests" / "system" / file
-    return path.is_file() and (function is None or re.search(r"^def %s\(" % function, path.read_text(encoding="utf-8"), re.MULTILINE))
+    path = next((root / "tests" / "system").rglob(file), None)
+    return path is not None and (function is None or re.search(r"^def %s\(" % function, path.read_text(encoding="utf-8"), re.MULTILINE))
 
 
 def names_of(text):

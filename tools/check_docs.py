@@ -7,7 +7,7 @@ Usage: check_docs.py [ROOT]
 - A code block below `<!-- tested: NAME -->` is run by a test: some file below tests/ calls document_block(..., "NAME").
 - A code block below `<!-- same as: FILE -->` equals that file.
 - README.md links to every page in docs/.
-- Every file in examples/ is read by a test: tests/system/test_examples.py knows its suffix.
+- Every file in examples/ is read by a test: tests/system/operations/test_examples.py knows its suffix.
 
 Every problem is one line: file:line: what is wrong. Exit status 0 when there is none.
 """
@@ -22,7 +22,7 @@ TESTED = re.compile(r"^<!-- tested: ([\w-]+) -->$")
 SAME_AS = re.compile(r"^<!-- same as: (\S+) -->$")
 BLOCK_CALL = re.compile(r'document_block\([^)]*"([\w-]+)"\)')
 SKIPPED_FOLDERS = {"build", "node_modules", ".git", "third_party", ".cache"}
-EXAMPLES_TEST = "tests/system/test_examples.py"
+EXAMPLES_TEST = "tests/system/operations/test_examples.py"
 
 
 def markdown_files(root):

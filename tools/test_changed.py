@@ -87,7 +87,7 @@ def main(arguments: list[str]) -> int:
     paths = changed_paths(ROOT)
     if not is_system:
         return run_unit_tests(paths)
-    for file in sorted((ROOT / "tests" / "system").glob("test_*.py")):
+    for file in sorted((ROOT / "tests" / "system").glob("*/test_*.py")):
         name = str(file.relative_to(ROOT))
         if paths is None or name in paths:
             print(name)

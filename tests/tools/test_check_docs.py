@@ -60,7 +60,7 @@ def test_a_tested_block_needs_a_test(tmp_path):
 def test_a_block_equals_the_file_that_it_names(tmp_path):
     put(tmp_path, "README.md", "<!-- same as: examples/a.yml -->\n```yaml\na: 1\n```\n")
     assert "does not exist" in check_docs.check_tree(tmp_path)[0]
-    put(tmp_path, "tests/system/test_examples.py", 'glob("*.yml")\n')
+    put(tmp_path, "tests/system/operations/test_examples.py", 'glob("*.yml")\n')
     put(tmp_path, "examples/a.yml", "a: 2\n")
     assert "differs" in check_docs.check_tree(tmp_path)[0]
     put(tmp_path, "examples/a.yml", "a: 1\n")
@@ -68,7 +68,7 @@ def test_a_block_equals_the_file_that_it_names(tmp_path):
 
 
 def test_every_example_is_read_by_a_test(tmp_path):
-    put(tmp_path, "tests/system/test_examples.py", 'glob("*.yml")\n')
+    put(tmp_path, "tests/system/operations/test_examples.py", 'glob("*.yml")\n')
     put(tmp_path, "examples/a.yml", "a: 1\n")
     put(tmp_path, "examples/README.md", "words\n")
     assert check_docs.check_tree(tmp_path) == []

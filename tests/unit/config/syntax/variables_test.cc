@@ -1,4 +1,4 @@
-// The syntax of ${NAME}. tests/system/test_config_variables.py covers whole files.
+// The syntax of ${NAME}. tests/system/operations/test_config_variables.py covers whole files.
 #include "config/syntax/variables.h"
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// That replies equal those of a server byte for byte is tested by tests/system/test_redis_users.py.
+// That replies equal those of a server byte for byte is tested by
+// tests/system/redis_proxy/test_redis_users.py.
 #include "core/acl/acl_replies.h"
 
 #include <string>

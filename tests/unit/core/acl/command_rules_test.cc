@@ -1,5 +1,5 @@
 // That random rules are summed up as a server does it is tested by
-// tests/system/test_redis_users.py.
+// tests/system/redis_proxy/test_redis_users.py.
 #include "core/acl/command_rules.h"
 
 #include <string>

@@ -11,7 +11,8 @@ struct Case {
   std::string_view three;
 };
 
-/// As redis-server 7.0.15 answers while it has no keys; tests/system/test_redis_routes.py asks one.
+/// As redis-server 7.0.15 answers while it has no keys; tests/system/routes/test_redis_routes.py
+/// asks one.
 constexpr Case kCases[] = {
     {"get k", "$-1\r\n", "_\r\n"},
     {"hgetall k", "*0\r\n", "%0\r\n"},

@@ -10,7 +10,7 @@ namespace kvferry::ring::etcd_provider_test {
 namespace {
 
 /// Plays the races that a real etcd cannot be made to show at will. All else is in
-/// tests/system/test_seeds_etcd.py.
+/// tests/system/dynomite/test_seeds_etcd.py.
 class EtcdProviderTest : public testing::Test {
  protected:
   EtcdProviderTest() {

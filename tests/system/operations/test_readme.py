@@ -1,0 +1,152 @@
+"""The commands of README.md, and those of the manual that run from the repository, as they stand there.
+
+They use fixed ports, so they run in a network namespace of their own, where nothing else listens. Where the kernel does
+not let us make one, they are skipped.
+"""
+
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[3]
+README = ROOT / "README.md"
+PROXY = ROOT / "docs/proxy.md"
+LUA = ROOT / "docs/lua.md"
+STORE = ROOT / "docs/store.md"
+sys.path.insert(0, str(ROOT / "tools"))
+
+from check_docs import document_block  # noqa: E402
+
+# Who is not root needs a user namespace as well. They stay who they are in it, as memcached behaves differently for root.
+AS_USER = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
+ENTER = ["unshare", "--net", *AS_USER, "--pid", "--fork", "--kill-child"]
+LOOPBACK_UP = (
+    "import fcntl, os, socket, struct, sys\n"
+    "probe = socket.socket()\n"
+    "up = struct.pack('16sh14s', b'lo', 1, b'')\n"
+    "fcntl.ioctl(probe, 0x8914, up)\n"  # SIOCSIFFLAGS, IFF_UP
+    "probe.close()\n"
+    "os.execvp(sys.argv[1], sys.argv[1:])\n")
+
+
+def enter(*command):
+    return [*ENTER, "/usr/bin/python3", "-c", LOOPBACK_UP, *command]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def needs():
+    if os.environ.get("KVFERRY_BUILD", "release") != "release":
+        pytest.skip("README.md runs the release build")
+    if not (ROOT / "build" / "release" / "kvferry").exists():
+        pytest.skip("no release build; the commands would build one")
+    if shutil.which("nc") is None:
+        pytest.skip("no nc")
+    refused = subprocess.run(enter("true"), capture_output=True, text=True, timeout=60)
+    if refused.returncode != 0:
+        pytest.skip("no network namespace: " + refused.stderr.strip())
+
+
+def run_script(script: str, seconds: float = 120) -> str:
+    """Runs a script in a fresh namespace; what it started there ends with it."""
+    child = subprocess.Popen(enter("bash", "-c", script), cwd=ROOT, stdin=subprocess.DEVNULL,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
+    try:
+        output, _ = child.communicate(timeout=seconds)
+    except subprocess.TimeoutExpired:
+        os.killpg(child.pid, signal.SIGKILL)
+        output, _ = child.communicate()
+        pytest.fail("the commands did not end:\n" + output)
+    assert child.returncode == 0, output
+    return output
+
+
+def wait_port(port: int) -> str:
+    return "for _ in $(seq 300); do nc -z 127.0.0.1 %d && break; sleep 0.1; done\n" % port
+
+
+def check_session(servers: str, block: str):
+    """Types the lines of `block` that begin with "$", and expects the others as their output. "..." stands for any lines."""
+    commands = "".join(re.findall(r"(?m)^\$ (.*\n)", block))
+    shown = re.sub(r"(?m)^\$ .*\n", "", block)
+    as_on_a_terminal = 'redis-cli() { command redis-cli --no-raw "$@"; }\n'
+    output = run_script(as_on_a_terminal + servers + once_connected(commands), 600)
+    assert re.fullmatch("(.*\n)*".join(map(re.escape, shown.split("...\n"))), output), output
+
+
+def start(commands: str, log: str, *ports: int) -> str:
+    """Returns a script that runs `commands` in the background and waits until all `ports` accept connections."""
+    return "(%s) >build/readme-%s.log 2>&1 &\n" % (commands, log) + "".join(wait_port(port) for port in ports)
+
+
+def set_and_get(port: int) -> str:
+    return "printf 'set a 0 0 1\\r\\nx\\r\\nget a\\r\\nquit\\r\\n' | nc 127.0.0.1 %d\n" % port
+
+
+def once_connected(client: str) -> str:
+    """Returns a script that repeats `client` while it gets errors, and prints its last output.
+
+    A worker that starts before its backend or peer listens refuses requests until it has reconnected.
+    """
+    return 'for _ in $(seq 300); do answer=$(%s); [[ $answer == *ERR* || $answer == *"(error)"* ]] || break; sleep 0.1; done\necho "$answer"\n' % client
+
+
+def test_the_quick_start_answers_what_it_says():
+    check_session(start(document_block(README, "quick-start"), "quick-start", 11211), document_block(README, "quick-start-client"))
+
+
+def test_the_proxy_of_the_example_stores_and_reads():
+    output = run_script(start(document_block(PROXY, "proxy"), "proxy", 11212, 11213, 22121) + set_and_get(22121))
+    assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
+
+
+def test_the_proxy_of_the_example_spreads_similar_keys_over_both_servers():
+    servers = start(document_block(PROXY, "proxy"), "spread", 11212, 11213, 22121)
+    write = r"{ printf 'set %s 0 0 1\r\nx\r\n' user:{1..100}; printf 'quit\r\n'; } | nc 127.0.0.1 22121"
+    count = r"for port in 11212 11213; do printf 'stats\r\nquit\r\n' | nc 127.0.0.1 $port; done"
+    output = run_script(servers + once_connected(write) + count)
+    items = [int(number) for number in re.findall(r"STAT curr_items (\d+)", output)]
+    assert len(items) == 2 and sum(items) == 100 and min(items) >= 40, items
+
+
+def test_the_quick_start_has_a_dashboard_even_if_its_port_is_taken():
+    servers = "nc -lk 127.0.0.1 9115 >/dev/null 2>&1 &\n" + wait_port(9115)
+    servers += start(document_block(README, "quick-start"), "dashboard", 9116)
+    assert "200 OK" in run_script(servers + "printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc 127.0.0.1 9116\n")
+    assert "http://127.0.0.1:9116/" in (ROOT / "build" / "readme-dashboard.log").read_text()
+
+
+def test_the_proxy_without_a_file_stores_and_reads():
+    servers = start(document_block(README, "backends"), "backends", 11212, 11213, 22121, 9116)
+    check_session(servers, document_block(README, "backends-client"))
+
+
+def test_the_lua_example_stores_and_reads():
+    servers = start(document_block(LUA, "lua"), "lua", 11341, 11342, 11321, 11322, 22122)
+    output = run_script(servers + once_connected(set_and_get(22122)))
+    assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
+
+
+def test_the_ring_example_answers_what_it_says():
+    nodes = start(document_block(README, "ring"), "ring", 8502, 8512, 8522)
+    check_session(nodes, document_block(README, "ring-client"))
+
+
+def test_the_job_queue_prints_what_it_says():
+    check_session("", document_block(README, "ring-jobs"))
+
+
+def test_the_store_example_stores_and_reads():
+    output = run_script(start(document_block(STORE, "store"), "store", 11214) + set_and_get(11214))
+    assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
+
+
+def test_check_and_explain_answer():
+    output = run_script("set -e\n" + document_block(PROXY, "explain"))
+    assert "user:42" in output and "user:43" in output
+    assert "alpha" in output and "beta" in output
