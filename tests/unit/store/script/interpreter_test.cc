@@ -66,6 +66,12 @@ class Rig final : public Host {
   std::optional<bool> allows(Words /*words*/) override { return true; }
   void log(LogLevel /*level*/, Words /*words*/) override {}
 
+  void compile(const std::string& body) {
+    std::string error;
+    EXPECT_NE(interpreter_.compile(std::make_shared<std::string>(body), {}, error), nullptr);
+  }
+  void set_memory_limit(std::size_t bytes) { interpreter_.set_memory_limit(bytes); }
+
   std::string answer;
   TimeLimit time_limit{.cpu = base::Seconds(60), .elapsed = base::Seconds(600)};
   int calls = 0;
@@ -79,6 +85,38 @@ TEST(StoreScriptLua, IsLua51) {
   Rig rig;
   EXPECT_EQ(rig.text("return _VERSION .. ' ' .. 10 / 2"), "Lua 5.1 5");
   EXPECT_EQ(rig.text("return cjson.encode({bit.band(7, 12), cjson.decode('[1.5]')})"), "[4,[1.5]]");
+}
+
+/// The limit grows by less than Lua's smallest block, so each allocation that raises the peak fails
+/// once.
+TEST(StoreScriptLua, SurvivesTheFailureOfEachAllocation) {
+  constexpr std::size_t kStepBytes = 16;
+  const std::string body =
+      "local t = cjson.decode(cjson.encode({redis.call('echo', ('ab'):rep(200)), {1.5}})) "
+      "local text = t[1]:gsub('(a)(b)', function(a, b) return b .. a end) "
+      "local _, problem = pcall(error, {words = text}) "
+      "local next_word = coroutine.wrap(function() for w in problem.words:gmatch('..') do "
+      "coroutine.yield(w) end end) "
+      "return {next_word(), loadstring('return ...')(('%5s'):format(#text)), {map = {[text] = "
+      "t[2]}}}";
+  const std::string expected = Rig().run(body);
+  ASSERT_THAT(expected, StartsWith("*3\r\n$2\r\nba\r\n"));
+  for (const bool is_compiled : {false, true}) {
+    Rig rig;
+    std::string reply;
+    std::size_t bytes = 0;
+    for (; reply != expected; bytes += kStepBytes) {
+      if (is_compiled) {
+        rig.set_memory_limit(kMemoryBytes);
+        rig.compile(body);
+      }
+      rig.set_memory_limit(bytes);
+      reply = rig.run(body);
+      ASSERT_TRUE(reply == expected || reply == "memory" || reply.ends_with("divide it"))
+          << bytes << ": " << reply;
+    }
+    EXPECT_GT(bytes, 100 * kStepBytes);
+  }
 }
 
 TEST(StoreScriptLua, SpellsNumbersForCommandsWithAllDigits) {
