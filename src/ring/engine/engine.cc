@@ -1,17 +1,15 @@
 #include "ring/engine/engine.h"
 
-#include <algorithm>
-#include <set>
 #include <utility>
 
 #include "ring/engine/backup/ring_profile.h"
+#include "ring/engine/force.h"
 #include "ring/engine/keyspace/flush_path.h"
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/member_commands.h"
 #include "ring/engine/members_host.h"
 #include "ring/engine/node.h"
 #include "ring/engine/peer_requests.h"
-#include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/coordinator/replica_count.h"
 #include "ring/engine/reporting.h"
 #include "ring/engine/state/join.h"
@@ -29,46 +27,6 @@ void count_outcome(Counters& counters, bool is_read, Outcome outcome) {
     ++(is_read ? counters.reads_without_quorum : counters.writes_without_quorum);
     counters.unknown_outcomes += outcome == Outcome::Unknown ? 1 : 0;
   }
-}
-
-base::Result<void> force_recovery(Node& node) {
-  if (node.refill.force()) {
-    return {};
-  }
-  // Forcing gives up a missing replica's data, and not its vote.
-  if (const std::string cause = advise_on_lost_majority(node);
-      !cause.empty() && node.context.state.is_whole()) {
-    return refusal("forcing the recovery cannot help: " + cause);
-  }
-  if (node.condition() != Condition::Recovering && node.logs.obstacle().empty()) {
-    return refusal(node.context.state.doubt().exists()
-                       ? "forcing cannot help yet: " + node.refill.notices().front().text
-                       : "this node is not recovering");
-  }
-  // A node that its peers do not know would count as complete without having copied anything.
-  if (const std::string cause = node.phases.disagreement(); !cause.empty()) {
-    return refusal("forcing the recovery cannot help: " + cause);
-  }
-  node.recovery.force();
-  node.logs.force();
-  return {};
-}
-
-/// Keeps this node's history instead of that of the members whose stores dispute it.
-base::Result<void> choose_history(NodeContext& node) {
-  const std::set<NodeId>& rivals = node.members.traces().rivals();
-  if (!node.state.is_whole() && !(node.state.is_ready() && node.state.opening().has_records)) {
-    return refusal("this node does not have its keys, so choose another node of its history");
-  }
-  const auto is_rival = [&rivals](const Owner& owner) { return rivals.contains(owner.id); };
-  for (const Range& range : node.layout().ranges()) {
-    if (std::ranges::all_of(range.owners, is_rival)) {
-      return refusal("no member of this node's history has the range " + name_of(range.places) +
-                     ", so choosing it would erase that range; choose the other history");
-    }
-  }
-  node.members.choose_own_history();
-  return {};
 }
 
 }  // namespace
@@ -193,29 +151,16 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     node.hint_sender.set_read_repair(command.kind == Kind::EnableReadRepair);
     return {};
   }
-  const members::Role role = node.context.members.role();
-  if (command.kind == Kind::Force && role != members::Role::Replaced) {
-    // A member without the marks that show a dispute still sees that the others have found one.
-    const members::Traces& traces = node.context.members.traces();
-    if (!traces.rivals().empty() ||
-        (node.context.state.is_whole() && traces.knows_of_outvoted_member())) {
-      return choose_history(node.context);
-    }
-    if (node.logs.choose()) {
-      return {};
-    }
+  if (command.kind == Kind::Force) {
+    return force(node);
   }
+  const members::Role role = node.context.members.role();
   if (command.kind == Kind::Join && role != members::Role::Member &&
       role != members::Role::Foreign) {
     return change_members(node, command);
   }
-  if (node.context.members.is_excluded() ||
-      (command.kind == Kind::Force && !node.context.members.is_listed())) {
+  if (node.context.members.is_excluded()) {
     return refusal(node.context.members.notices().obstacle());
-  }
-  if (command.kind == Kind::Force && node.phases.is_undecided()) {
-    node.phases.assume_new_ring();
-    return {};
   }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
@@ -237,17 +182,9 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     case Kind::Failover:
     case Kind::ForcedFailover:
       return node.failover.start(command.node, command.kind == Kind::ForcedFailover);
-    case Kind::Leave:
-    case Kind::Join:
-    case Kind::Add:
-    case Kind::ForcedAdd:
-    case Kind::Remove:
-    case Kind::ForcedRemove:
-      return change_members(node, command);
     default:
-      break;
+      return change_members(node, command);
   }
-  return force_recovery(node);
 }
 
 bool Engine::has_requested_changes() const {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <fmt/format.h>
 
+#include "ring/engine/force.h"
 #include "ring/engine/node.h"
 #include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/replica/log_report.h"
@@ -408,7 +409,8 @@ Report report_of(const Node& node) {
                 .counters = node.context.counters,
                 .hints = node.context.hints.counters(),
                 .store = node.context.state.figures(),
-                .ordering = report_ordering(node)};
+                .ordering = report_ordering(node),
+                .force = plan_force(node)};
   // Any other obstacle goes first, because it may be what a refill waits for.
   const std::vector<Notice> doubts = node.refill.notices();
   if (report.blocked_by.empty() && !doubts.empty()) {

@@ -182,11 +182,35 @@ inline constexpr std::array<std::string_view, 10> kNoticeNames = {
     "foreign_store", "stranger",    "replaced", "proposed",     "stale_seeds",
     "tls",           "certificate", "settings", "shared_store", "doubt"};
 
+/// What `kvferry ring force` would do on a node.
+struct ForceReport {
+  enum class Action : std::uint8_t {
+    None,
+    ChooseHistory,  // Of the stores.
+    ChooseLog,      // The history of the ranges that have two.
+    StartRing,      // The node stops waiting for members that it has never reached.
+    RefillNow,      // A replica in doubt ends its pause.
+    RefillAnyway,   // It refills itself, although it may have writes that no other replica has.
+    KeepData,       // It ends its doubt instead.
+    EndRecovery,    // With the replicas that are reachable.
+  };
+
+  Action action = Action::None;
+  std::string refusal{};  // With None. It is empty in the report of an earlier release.
+  std::string keeps{};
+  std::string discards{};
+};
+
+inline constexpr std::array<std::string_view, 8> kForceActionNames = {
+    "none",       "choose_history", "choose_log", "start_ring",
+    "refill_now", "refill_anyway",  "keep_data",  "end_recovery"};
+
 struct Report {
   std::string name{};
   Condition condition = Condition::Starting;
   /// A sentence on what the node waits for and what an operator can do; empty if nothing.
   std::string blocked_by{};
+  bool is_block_passing = false;        // That obstacle ends by itself while all members are up.
   std::vector<MemberReport> members{};  // Sorted by name, including this node.
   std::string ring_id{};                // In hexadecimal; empty while the ring has none.
   std::uint64_t generation = 0;         // Of the list of members.
@@ -206,6 +230,7 @@ struct Report {
   HintCounters hints{};
   StoreFigures store{};
   OrderingReport ordering{};
+  ForceReport force{};
 
   // The report's JSON omits the following.
   bool refuses_requests = false;               // As in Routing.
@@ -219,7 +244,7 @@ struct OperatorCommand {
     Leave,
     Join,    // Makes a node that has left, or was removed, a member again.
     Remove,  // Takes the unreachable member `node` out of the ring.
-    Force,   // Ends a blocked recovery with the replicas that are reachable.
+    Force,   // See ForceReport.
     EnableReadRepair,
     DisableReadRepair,
     Failover,        // Makes the datacenter `node` the ordering one.

@@ -42,7 +42,7 @@ constexpr std::array<CommandRoute, 11> kCommandRoutes = {{
     {OperatorCommand::Kind::Join, "/convergence/join",
      "asks the members to add this node, also after it has left or was removed or replaced"},
     {OperatorCommand::Kind::Force, "/convergence/force",
-     "ends a blocked recovery, and accepts that writes may be lost"},
+     "does what 'force' in /convergence announces; writes may be lost"},
     {OperatorCommand::Kind::Remove, "/convergence/remove/",
      "NODE: takes an unreachable member out of the ring, if a majority agrees", kNodeOperand},
     {OperatorCommand::Kind::ForcedRemove, "/convergence/forced_remove/",

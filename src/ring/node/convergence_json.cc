@@ -149,6 +149,14 @@ void visit_fields(Visitor& visit, convergence::Notice& notice) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::ForceReport& force) {
+  visit("action", force.action);
+  visit("refusal", force.refusal);
+  visit("keeps", force.keeps);
+  visit("discards", force.discards);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, Report& report) {
   visit("name", report.name);
   visit("state", report.condition);
@@ -172,6 +180,8 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("ring_id", report.ring_id);
   visit.if_present("generation", report.generation);
   visit.if_present("notices", report.notices);
+  visit.if_present("block_passes", report.is_block_passing);
+  visit.if_present("force", report.force);
 }
 
 /// Writes the members of the JSON object that is open in `out`.
@@ -200,6 +210,9 @@ class ReportWriter {
   }
   void write(convergence::Notice::Kind& kind) {
     out_.value(convergence::kNoticeNames.at(static_cast<std::size_t>(kind)));
+  }
+  void write(convergence::ForceReport::Action& action) {
+    out_.value(convergence::kForceActionNames.at(static_cast<std::size_t>(action)));
   }
   void write(double& seconds) {
     out_.literal(fmt::format("{:.3f}", std::isfinite(seconds) ? seconds : 0.0));
@@ -301,6 +314,9 @@ class ReportReader {
   }
   static bool read(const nlohmann::json& json, convergence::Notice::Kind& kind) {
     return read_name(json, convergence::kNoticeNames, kind);
+  }
+  static bool read(const nlohmann::json& json, convergence::ForceReport::Action& action) {
+    return read_name(json, convergence::kForceActionNames, action);
   }
   template <typename Object>
   bool read(const nlohmann::json& json, std::vector<Object>& objects) {

@@ -206,25 +206,34 @@ bool Refill::would_refill_by_force(const RefillPlan& plan) const {
                                                            : plan.has_undoubted_source;
 }
 
-bool Refill::force() {
-  const Doubt doubt = node_.state.doubt();
-  if (!doubt.awaits_refill() || asked_generation_ || !node_.state.has_loaded()) {
-    // The operator may be forcing the recovery to end without its sources.
-    is_forced_ = is_forced_ || doubt.exists();
-    return false;
+ForceReport::Action Refill::forced_action() const {
+  using enum ForceReport::Action;
+  if (!node_.state.doubt().awaits_refill() || asked_generation_ || !node_.state.has_loaded()) {
+    return None;
   }
   const RefillPlan found = plan();
   const bool must_wait = found.verdict == RefillPlan::Verdict::Wait && !is_unusable(node_, found);
   if (must_wait || node_.clock_watch.is_out_of_range()) {
-    return false;
+    return None;
   }
-  if (would_refill_by_force(found)) {
-    is_forced_ = is_forced_ || found.verdict != RefillPlan::Verdict::Refill;
-    begin();
-  } else {
+  if (!would_refill_by_force(found)) {
+    return KeepData;
+  }
+  return found.verdict == RefillPlan::Verdict::Refill ? RefillNow : RefillAnyway;
+}
+
+void Refill::force() {
+  using enum ForceReport::Action;
+  const ForceReport::Action action = forced_action();
+  if (action == KeepData) {
     node_.state.end_doubt("an operator has decided to keep its data");
+  } else if (action == None) {
+    // The operator is forcing the recovery to end without its sources.
+    is_forced_ = is_forced_ || node_.state.doubt().exists();
+  } else {
+    is_forced_ = is_forced_ || action == RefillAnyway;
+    begin();
   }
-  return true;
 }
 
 std::string Refill::remedy() const {

@@ -33,9 +33,9 @@ class Refill {
 
   /// The Node calls it whenever it wakes, after a withdrawn replica has left its logs.
   void step();
-  /// Does what notices() has announced for `kvferry ring force`. Returns false if the replica is
-  /// not waiting for that decision.
-  bool force();
+  /// Returns what force() would do, or None if the replica is not waiting for that decision.
+  ForceReport::Action forced_action() const;
+  void force();
 
   /// Returns a notice for each member that doubts its store, beginning with this node.
   std::vector<Notice> notices() const;

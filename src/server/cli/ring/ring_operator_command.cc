@@ -77,6 +77,7 @@ struct NodeRequest {
   config::Endpoint address{};
   bool prints_json = false;
   bool returns_at_once = false;
+  bool only_checks = false;
 };
 
 base::Error node_usage_error(std::string text) {
@@ -144,6 +145,12 @@ class NodeSession {
 
  private:
   int run_command(const OperatorCommand& command, const convergence::Report& before) {
+    if (command.kind == OperatorCommand::Kind::Force) {
+      fmt::print("{}", force_text(before));
+      if (request_.only_checks) {
+        return check_force(before.force);
+      }
+    }
     const bool is_member = before.condition < convergence::Condition::Leaving;
     const bool only_follows = command.kind == OperatorCommand::Kind::Join && is_member;
     if (const auto sent = only_follows ? base::Result<void>() : client_.send(command); !sent) {
@@ -161,6 +168,15 @@ class NodeSession {
                             before.name, only_follows ? "is a member" : "accepted the command",
                             request_.address.to_string()));
     return 0;
+  }
+
+  int check_force(const convergence::ForceReport& force) {
+    if (force.action != convergence::ForceReport::Action::None) {
+      return 0;
+    }
+    return give_up(kExitUnhealthy, force.refusal.empty()
+                                       ? "this node cannot announce what it would do; upgrade it"
+                                       : force.refusal);
   }
 
   void warn_of_loss(const convergence::Report& before) {
@@ -230,7 +246,7 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
     return true;
   }
   const auto next = std::find_if(arguments.begin() + 1, arguments.end(), [](const auto& word) {
-    return word != "--json" && word != "--no-wait" && word != "--force";
+    return word != "--json" && word != "--no-wait" && word != "--force" && word != "--check";
   });
   return next != arguments.end() && is_node_address(*next);
 }
@@ -251,6 +267,9 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   Subcommand command{fmt::format("ring {}", verb->word), std::string(kRingOperatorUsage)};
   command.options.push_back(verb->kind ? Option{"--no-wait", &request.returns_at_once}
                                        : Option{"--json", &request.prints_json});
+  if (verb->kind == OperatorCommand::Kind::Force) {
+    command.options.push_back({"--check", &request.only_checks});
+  }
   if (verb->forced) {
     command.options.push_back({"--force", &is_forced});
   }

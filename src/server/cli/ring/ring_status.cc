@@ -319,6 +319,15 @@ std::string status_text(const convergence::Report& report) {
   return text;
 }
 
+std::string force_text(const convergence::Report& report) {
+  if (report.force.action == convergence::ForceReport::Action::None) {
+    return {};
+  }
+  return fmt::format("force: keeps {}\nforce: discards {}\n",
+                     base::terminal_safe(report.force.keeps),
+                     base::terminal_safe(report.force.discards));
+}
+
 std::string failover_loss_text(const std::string& previous, const convergence::Report& report) {
   std::string text;
   for (const std::string& name : report.ordering.without) {

@@ -18,6 +18,8 @@ bool is_healthy(const convergence::Report& report);
 /// Returns tables of the members and the ranges, followed by the running jobs and by what blocks
 /// the node.
 std::string status_text(const convergence::Report& report);
+/// Says what `ring force` would keep and discard on the node; empty if it would do nothing.
+std::string force_text(const convergence::Report& report);
 /// Explains what a forced failover from the datacenter `previous` may lose, in whole lines.
 std::string failover_loss_text(const std::string& previous, const convergence::Report& report);
 /// Returns the lines that say what a change of members costs; empty if it costs nothing.

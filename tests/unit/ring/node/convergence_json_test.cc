@@ -72,7 +72,7 @@ TEST(ConvergenceJson, ReadsTheReportOfANodeWithoutLogs) {
   const std::size_t counters = json.find(R"(,"elections_won")");
   json.erase(counters, json.find("}}", counters) + 1 - counters);
   EXPECT_THAT(rewritten(json),
-              HasSubstr(R"("protocol":1,"ranges":[],"ring_id":"","generation":0,"notices":[]})"));
+              HasSubstr(R"("protocol":1,"ranges":[],"ring_id":"","generation":0,"notices":[],)"));
 }
 
 TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {

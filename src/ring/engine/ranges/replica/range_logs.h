@@ -51,9 +51,9 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
   /// See Founder::force().
   void force();
-  /// Keeps this node's history in each range of which it has one of two. Returns whether there is
-  /// such a range.
-  bool choose();
+  /// Keeps this node's history in each range of which it has one of two.
+  void choose();
+  bool can_choose() const;
   /// Looks at what all members have announced. The Node calls it once in each status interval.
   void review_peers();
 
@@ -108,7 +108,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Founds the logs for which a chosen node asks that cannot found one itself.
   void follow_choices_of(NodeId id);
   /// Returns whether some voter can be asked to found a log with this node's history.
-  bool delegate_choice(const LogRange& range);
+  /// Returns the node that would found a log with this node's history, or 0.
+  NodeId find_chosen_founder(const LogRange& range) const;
   /// Returns the node whose log this one refuses to join, or 0.
   NodeId join_announced(const LogRange& range);
   void join_founded(const LogRange& range, const LogConfig& config, const log::History& history,

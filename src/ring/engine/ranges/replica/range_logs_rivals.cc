@@ -175,42 +175,46 @@ std::vector<RangeTail> RangeLogs::tails() const {
   return tails;
 }
 
-bool RangeLogs::choose() {
-  bool has_chosen = false;
+/// Only one voter is asked, because a second log would discard the writes of the first.
+NodeId RangeLogs::find_chosen_founder(const LogRange& range) const {
+  if (!node_.state.is_ready() || !compose_status(range).is_current) {
+    return 0;
+  }
+  if (founders_.contains(range.shape)) {
+    return node_.self();
+  }
+  for (const NodeId voter : range.voters) {
+    const NodeStatus* const peer = node_.peers.status(voter);
+    if (directory_.status_of(voter, range) != nullptr && peer != nullptr &&
+        node_.peers.is_responsive(voter) && peer->state.complete.contains(range.range->places)) {
+      return voter;
+    }
+  }
+  return 0;
+}
+
+bool RangeLogs::can_choose() const {
+  return std::ranges::any_of(
+      disputes(), [this](const Dispute& one) { return find_chosen_founder(*one.range) != 0; });
+}
+
+void RangeLogs::choose() {
   choices_.clear();
   for (const Dispute& dispute : disputes()) {
     const LogRange& range = *dispute.range;
-    if (!node_.state.is_ready() || !compose_status(range).is_current) {
-      continue;
-    }
-    if (const auto founder = founders_.find(range.shape); founder != founders_.end()) {
-      founder->second->choose(node_.self());
-      has_chosen = true;
-    } else if (delegate_choice(range)) {
-      has_chosen = true;
+    const NodeId founder = find_chosen_founder(range);
+    if (founder == node_.self()) {
+      founders_.at(range.shape)->choose(founder);
+    } else if (founder != 0) {
+      choices_[range.shape] = {
+          .founder = founder,
+          .promise = directory_.status_of(founder, range)->promise,
+          .until = node_.environment.now() +
+                   (node_.settings.log.election_timeout * kTimeoutsOfForceMax)};
+      node_.announce();
     }
   }
   node_.wake();
-  return has_chosen;
-}
-
-/// Only one voter is asked, because a second log would discard the writes of the first.
-bool RangeLogs::delegate_choice(const LogRange& range) {
-  for (const NodeId voter : range.voters) {
-    const RangeStatus* const status = directory_.status_of(voter, range);
-    const NodeStatus* const peer = node_.peers.status(voter);
-    if (status == nullptr || peer == nullptr || !node_.peers.is_responsive(voter) ||
-        !peer->state.complete.contains(range.range->places)) {
-      continue;
-    }
-    choices_[range.shape] = {.founder = voter,
-                             .promise = status->promise,
-                             .until = node_.environment.now() +
-                                      (node_.settings.log.election_timeout * kTimeoutsOfForceMax)};
-    node_.announce();
-    return true;
-  }
-  return false;
 }
 
 void RangeLogs::follow_choices_of(NodeId id) {
