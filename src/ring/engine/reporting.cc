@@ -234,8 +234,13 @@ bool needs_scan(const Node& node, Condition condition) {
   return condition == Condition::Recovering && node.recovery.has_failed_scan();
 }
 
+struct Obstacle {
+  std::string text{};
+  bool is_passing = false;  // As in Report.
+};
+
 /// Explains why the ring does not serve well, although nothing is wrong with this node.
-std::string ring_obstacle(const Node& node, Condition condition) {
+Obstacle ring_obstacle(const Node& node, Condition condition) {
   std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
   if (cause.empty() && condition == Condition::Serving && node.context.members.list().exists()) {
     cause = node.phases.disagreement();
@@ -245,14 +250,21 @@ std::string ring_obstacle(const Node& node, Condition condition) {
     cause = cause.empty() ? advise_on_blocked_peer(node) : cause;
   }
   if (!cause.empty() || condition != Condition::Serving) {
-    return cause;
+    return {cause, node.directory.ordering().stage == Ordering::Stage::Moving};
   }
   cause = peer_obstacle(node);
-  return cause.empty() ? log_obstacle(node.context, node.directory, node.logs, node.protocol)
-                       : cause;
+  if (!cause.empty()) {
+    const auto is_silent = [&](NodeId id) {
+      return node.context.peers.is_up(id) && !node.context.peers.is_responsive(id);
+    };
+    return {cause, std::ranges::none_of(node.context.roster.others(), is_silent)};
+  }
+  return {log_obstacle(node.context, node.directory, node.logs, node.protocol),
+          node.logs.obstacle().empty()};
 }
 
-std::string obstacle_of(const Node& node, Condition condition) {
+/// Explains what keeps this node from working, if an operator has to act.
+std::string own_obstacle(const Node& node, Condition condition) {
   // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
   if (std::string cause = node.context.members.notices().obstacle();
       !cause.empty() && condition != Condition::Starting && condition != Condition::StoreDown) {
@@ -296,14 +308,21 @@ std::string obstacle_of(const Node& node, Condition condition) {
   if (node.unrepairable.count() != 0) {
     return "some keys cannot be copied to this node; its log names them";
   }
-  if (condition == Condition::Left) {
-    return {};
+  return {};
+}
+
+Obstacle obstacle_of(const Node& node, Condition condition) {
+  if (std::string cause = own_obstacle(node, condition);
+      !cause.empty() || condition == Condition::Left) {
+    const bool is_passing = cause == members::kDrawingIdText;
+    return {std::move(cause), is_passing};
   }
   if (node.context.roster.has_left()) {
-    return "the keys are handed over, but some member has not yet learned that this node has left";
+    return {"the keys are handed over, but some member has not yet learned that this node has left",
+            true};
   }
   if (!node.handover.obstacle().empty()) {
-    return node.handover.obstacle();
+    return {node.handover.obstacle(), true};
   }
   return ring_obstacle(node, condition);
 }
@@ -390,9 +409,11 @@ std::vector<MemberReport> report_members(const Node& node) {
 Report report_of(const Node& node) {
   const Condition condition = shown_condition_of(node);
   const ListVersion& version = node.context.members.list().version;
+  Obstacle obstacle = obstacle_of(node, condition);
   Report report{.name = node.context.roster.own().name,
                 .condition = condition,
-                .blocked_by = obstacle_of(node, condition),
+                .blocked_by = std::move(obstacle.text),
+                .is_block_passing = obstacle.is_passing,
                 .members = report_members(node),
                 .ring_id = version.ring_id == 0 ? "" : fmt::format("{:016x}", version.ring_id),
                 .generation = version.generation,
@@ -415,6 +436,8 @@ Report report_of(const Node& node) {
   const std::vector<Notice> doubts = node.refill.notices();
   if (report.blocked_by.empty() && !doubts.empty()) {
     report.blocked_by = doubts.front().text;
+    report.is_block_passing =
+        node.context.state.has_loaded() && !node.context.clock_watch.is_out_of_range();
   }
   report.notices.insert(report.notices.end(), doubts.begin(), doubts.end());
   if (node.context.state.is_full() && report.store.write_refusal.empty()) {

@@ -286,8 +286,7 @@ std::string Notices::obstacle() const {
       }
     }
   }
-  return changes_.can_make_first_list() ? "the members are drawing the ring's id; wait a moment"
-                                        : "";
+  return changes_.can_make_first_list() ? std::string(kDrawingIdText) : "";
 }
 
 Condition Notices::condition_at(NodeId member) const {

@@ -14,6 +14,10 @@
 
 namespace kvferry::convergence::members {
 
+/// The only obstacle() that needs no operator.
+inline constexpr std::string_view kDrawingIdText =
+    "the members are drawing the ring's id; wait a moment";
+
 class Notices {
  public:
   /// All references must outlive the object.

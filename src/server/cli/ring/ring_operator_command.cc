@@ -18,6 +18,7 @@
 #include "ring/node/convergence_json.h"
 #include "server/cli/ring/console_client.h"
 #include "server/cli/ring/job_tracker.h"
+#include "server/cli/ring/next_step.h"
 #include "server/cli/ring/ring_status.h"
 #include "server/cli/ring/terminal_text.h"
 #include "server/cli/subcommand.h"
@@ -138,7 +139,8 @@ class NodeSession {
       return run_command(*request_.command, *report);
     }
     if (!request_.prints_json) {
-      fmt::print("{}", status_text(*report));
+      fmt::print("{}{}", status_text(*report),
+                 is_healthy(*report) ? "" : next_step_text(*report, request_.address.to_string()));
     }
     return is_healthy(*report) ? 0 : kExitUnhealthy;
   }

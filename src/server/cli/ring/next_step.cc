@@ -1,0 +1,242 @@
+#include "server/cli/ring/next_step.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <optional>
+#include <vector>
+
+#include "core/base/printable.h"
+#include "server/cli/ring/node_names.h"
+
+namespace kvferry::cli {
+namespace {
+
+using convergence::Condition;
+using convergence::MemberReport;
+using convergence::Notice;
+using convergence::Report;
+using ForceAction = convergence::ForceReport::Action;
+
+struct NextStep {
+  std::string advice{};
+  std::vector<std::string> commands{};
+};
+
+/// The names come from other hosts, and the operator pastes them into a shell.
+std::string shell_word(std::string_view word) {
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:,-";
+  if (word.find_first_not_of(kPlain) == std::string_view::npos) {
+    return std::string(word);
+  }
+  std::string quoted = "'";
+  for (const char byte : word) {
+    quoted += byte == '\'' ? std::string("'\\''") : std::string(1, byte);
+  }
+  return quoted + "'";
+}
+
+std::string datacenter_of(const std::string& name) {
+  return name.substr(0, name.find('/'));
+}
+
+/// Each step returns nothing if its subject is in order. An earlier one may be the cause of a
+/// later.
+class StepFinder {
+ public:
+  StepFinder(const Report& report, std::string_view console)
+      : report_(report), console_(shell_word(console)) {}
+
+  NextStep find() const {
+    for (const auto step : {&StepFinder::mend_own_store, &StepFinder::choose_history,
+                            &StepFinder::admit_host, &StepFinder::fail_over, &StepFinder::end_doubt,
+                            &StepFinder::bring_back_members, &StepFinder::ask_member}) {
+      if (std::optional<NextStep> found = (this->*step)()) {
+        return std::move(*found);
+      }
+    }
+    if (report_.blocked_by.empty() || report_.is_block_passing) {
+      return {"the ring is healing by itself, so wait"};
+    }
+    return {"do what the line 'blocked:' says, and look again", {command("status")}};
+  }
+
+ private:
+  std::string command(std::string_view verb, std::string_view operand = {}) const {
+    return fmt::format("kvferry ring {} {}{}{}", verb, console_, operand.empty() ? "" : " ",
+                       shell_word(operand));
+  }
+
+  NextStep force(std::string_view reason) const {
+    return {fmt::format("{}. This command keeps {}, and discards {}", reason, report_.force.keeps,
+                        report_.force.discards),
+            {command("force")}};
+  }
+
+  std::optional<NextStep> mend_own_store() const {
+    if (report_.condition == Condition::StoreDown && report_.force.action == ForceAction::None) {
+      return NextStep{
+          "start or mend this node's store, as the line 'blocked:' says. The node then recovers by "
+          "itself",
+          {command("status")}};
+    }
+    if (!report_.store.write_refusal.empty() || report_.unrepairable_keys != 0) {
+      return NextStep{
+          "make room in this node's store, or correct the cause above. Then copy the writes that "
+          "it has missed",
+          {command("repair")}};
+    }
+    return std::nullopt;
+  }
+
+  std::optional<NextStep> choose_history() const {
+    if (report_.force.action != ForceAction::ChooseHistory &&
+        report_.force.action != ForceAction::ChooseLog) {
+      return std::nullopt;
+    }
+    if (report_.condition == Condition::Foreign) {
+      return NextStep{
+          "a majority goes on without this node. To keep that history, and refill this node, run "
+          "this on a node that serves",
+          {"kvferry ring force"}};
+    }
+    return force("choose the history that stays, after copying the stores that you give up");
+  }
+
+  std::optional<NextStep> admit_host() const {
+    const auto notice = std::ranges::find(report_.notices, report_.blocked_by, &Notice::text);
+    if (notice == report_.notices.end() || notice->kind == Notice::Kind::Doubt) {
+      return std::nullopt;
+    }
+    const std::string host(host_in(notice->address));
+    if (notice->kind == Notice::Kind::Replaced) {
+      return NextStep{"another host has replaced " + notice->node + ", so run this on " + host,
+                      {"systemctl disable --now kvferry"}};
+    }
+    if (notice->kind != Notice::Kind::Proposed) {
+      return NextStep{
+          "correct " + notice->node + " as the line 'blocked:' says, and then run this on " + host,
+          {"systemctl restart kvferry"}};
+    }
+    const std::string seed = seed_of(notice->node, notice->address);
+    if (report_.condition == Condition::Proposed) {
+      return NextStep{"if this node's file and seeds are right, run this on a member",
+                      {"kvferry ring add " + shell_word(seed)}};
+    }
+    return NextStep{"make " + notice->node + " a member", {command("add", seed)}};
+  }
+
+  /// Returns the voters that are down in some range that has no majority without them.
+  std::vector<std::string> lost_voters() const {
+    for (const convergence::RangeReport& range : report_.ranges) {
+      std::vector<std::string> lost;
+      std::size_t voters = 0;
+      for (const convergence::RangeReplicaReport& replica : range.replicas) {
+        const auto member = std::ranges::find(report_.members, replica.name, &MemberReport::name);
+        voters += replica.is_voter ? 1 : 0;
+        if (replica.is_voter && member != report_.members.end() &&
+            member->condition == Condition::Down) {
+          lost.push_back(replica.name);
+        }
+      }
+      if (!lost.empty() && 2 * lost.size() >= voters) {
+        return lost;
+      }
+    }
+    return {};
+  }
+
+  std::optional<NextStep> fail_over() const {
+    const std::string own = datacenter_of(report_.name);
+    const std::vector<std::string> lost = lost_voters();
+    if (!report_.ordering.is_fenced && (lost.empty() || datacenter_of(lost.front()) == own)) {
+      return std::nullopt;
+    }
+    return NextStep{
+        "bring the unreachable datacenters back. If they are lost, make sure that their nodes have "
+        "stopped, and give up "
+        "the writes that only they have",
+        {command("failover --force", own)}};
+  }
+
+  std::optional<NextStep> end_doubt() const {
+    if (report_.force.action == ForceAction::RefillAnyway) {
+      return force("no other replica is known to have all writes of this node");
+    }
+    if (report_.force.action == ForceAction::KeepData) {
+      return force("no replica is known to be intact, so choose the node that you trust most");
+    }
+    return std::nullopt;
+  }
+
+  std::optional<NextStep> bring_back_members() const {
+    std::vector<std::string> down;
+    std::vector<std::string> hosts;
+    for (const MemberReport& member : report_.members) {
+      if (member.condition == Condition::Down) {
+        down.push_back(member.name);
+        hosts.emplace_back(member.address.empty() ? member.name : host_in(member.address));
+      }
+    }
+    if (down.empty() || report_.condition == Condition::Starting) {
+      return std::nullopt;
+    }
+    const std::string start =
+        fmt::format("start the node on {}. If {} gone for good", fmt::join(hosts, " and "),
+                    down.size() == 1 ? "it is" : "they are");
+    const bool is_held_up = !report_.blocked_by.empty() && !report_.is_block_passing;
+    if (is_held_up && (report_.force.action == ForceAction::EndRecovery ||
+                       report_.force.action == ForceAction::StartRing)) {
+      return force(start + ", go on without that data");
+    }
+    if (const std::vector<std::string> lost = lost_voters(); !lost.empty()) {
+      NextStep step{start +
+                    ", make sure of that, and give up the writes that only the lost nodes have"};
+      for (const std::string& name : lost) {
+        step.commands.push_back(command("remove --force", name));
+      }
+      return step;
+    }
+    const auto waiting =
+        std::ranges::find(report_.members, Condition::Recovering, &MemberReport::condition);
+    if (is_held_up && waiting != report_.members.end() && !waiting->is_self) {
+      return NextStep{fmt::format("{}, run this on {}", start, host_in(waiting->address)),
+                      {"kvferry ring status"}};
+    }
+    return NextStep{start + ", replace the host as the runbook says, or take the node out",
+                    {command("remove", down.front())}};
+  }
+
+  std::optional<NextStep> ask_member() const {
+    for (const MemberReport& member : report_.members) {
+      const bool is_in_doubt = std::ranges::any_of(report_.notices, [&](const Notice& notice) {
+        return notice.kind == Notice::Kind::Doubt && notice.node == member.name;
+      });
+      if (!member.is_self && (member.refuses_writes || member.condition == Condition::StoreDown ||
+                              member.condition == Condition::Off || is_in_doubt)) {
+        return NextStep{fmt::format("{} has the cause, so run this on {}", member.name,
+                                    host_in(member.address)),
+                        {"kvferry ring status"}};
+      }
+    }
+    return std::nullopt;
+  }
+
+  const Report& report_;
+  std::string console_;
+};
+
+}  // namespace
+
+std::string next_step_text(const Report& report, std::string_view console) {
+  const NextStep step = StepFinder(report, console).find();
+  std::string text = fmt::format("next: {}{}\n", base::terminal_safe(step.advice),
+                                 step.commands.empty() ? '.' : ':');
+  for (const std::string& command : step.commands) {
+    text += fmt::format("  {}\n", base::terminal_safe(command));
+  }
+  return text;
+}
+
+}  // namespace kvferry::cli

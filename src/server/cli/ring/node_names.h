@@ -1,0 +1,26 @@
+// Finds the node that an operator means by HOST[:PORT] or HOST[:PORT]:RACK:DATACENTER[:TOKEN].
+//
+// Threads: pure functions.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "core/base/result.h"
+#include "ring/model/report.h"
+
+namespace kvferry::cli {
+
+/// `address` is HOST:PORT.
+std::string_view host_in(std::string_view address);
+/// Returns the line in `seeds` of the node DATACENTER/RACK/TOKEN at `address`.
+std::string seed_of(std::string_view name, std::string_view address);
+
+/// Return the operand of `ring add` and of `ring remove` in the form that a node takes. The
+/// error has the code NotFound if no new node fits, which may change once that node has started.
+base::Result<std::string> find_added_node(std::string_view given,
+                                          const convergence::Report& report);
+base::Result<std::string> find_removed_node(std::string_view given,
+                                            const convergence::Report& report);
+
+}  // namespace kvferry::cli
