@@ -41,6 +41,13 @@ std::string refusal_of_option(std::string_view word, std::string_view usage) {
   return fmt::format("{} option '{}'", is_listed ? "this command has no" : "unknown", word);
 }
 
+/// Returns the first form in `usage` that has the last word of the command's name.
+std::string_view usage_line_of(std::string_view name, std::string_view usage) {
+  const std::string_view word = name.substr(name.rfind(' ') + 1);
+  const std::size_t begin = usage.rfind("kvferry ", usage.find(word));
+  return usage.substr(begin, usage.find('\n', begin) - begin);
+}
+
 }  // namespace
 
 Subcommand::Reading Subcommand::read(std::span<const std::string> words,
@@ -85,7 +92,8 @@ std::optional<int> Subcommand::parse(std::span<const std::string> words,
 }
 
 int Subcommand::refuse(std::string_view mistake) const {
-  fmt::print(stderr, "kvferry {}: {}\n{}", name, base::terminal_safe(mistake), usage);
+  fmt::print(stderr, "kvferry {}: {}\nusage: {}\n", name, base::terminal_safe(mistake),
+             usage_line_of(name, usage));
   return kExitUsage;
 }
 

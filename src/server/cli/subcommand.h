@@ -34,7 +34,7 @@ struct Subcommand {
   /// Also prints the help or a usage error, and then returns the exit status.
   std::optional<int> parse(std::span<const std::string> words,
                            std::vector<std::string>& operands) const;
-  /// Prints `mistake` and the usage, and returns the exit status.
+  /// Prints `mistake` and one line of the usage, and returns the exit status.
   int refuse(std::string_view mistake) const;
 
   std::string name;  // Such as "ring init".

@@ -29,13 +29,17 @@ struct TransferRequest {
 };
 
 /// Returns the mistake in the operands, or an empty text.
-std::string read_transfer_operands(const std::vector<std::string>& operands,
-                                   TransferRequest& request) {
+std::string read_transfer_operands(std::vector<std::string> operands, TransferRequest& request) {
   if (request.options.may_replace && request.options.only_checks) {
     return "--replace has no effect with --check, which restores nothing";
   }
+  if (config::Endpoint lone;
+      operands.size() == 1 && (config::parse_endpoint(operands[0], {}, lone).is_set() ||
+                               lone.is_unix() || operands[0].find("://") != std::string::npos)) {
+    operands.emplace(operands.begin(), kDefaultConsoleAddress);
+  }
   if (operands.size() != 2 || operands[1].empty()) {
-    return "give the stats_listen address of a node, such as 127.0.0.1:22222, and then one file";
+    return "give one file, after the node's stats_listen address unless that is 127.0.0.1:22222";
   }
   if (operands[0].find("://") != std::string::npos && operands[0].find('@') != std::string::npos) {
     return "the node's address comes before the source";
@@ -120,7 +124,8 @@ bool is_backup_command(const std::vector<std::string>& arguments) {
   std::vector<std::string> operands;
   const Subcommand::Reading reading =
       transfer_command(arguments.front(), request).read(std::span(arguments).subspan(1), operands);
-  return reading.mistake.empty() && read_transfer_operands(operands, request).empty() &&
+  return reading.mistake.empty() && operands.size() == 2 &&
+         read_transfer_operands(operands, request).empty() &&
          (stat(request.address.path.c_str(), &file) != 0 || S_ISSOCK(file.st_mode));
 }
 

@@ -10,9 +10,9 @@
 namespace kvferry::cli {
 
 inline constexpr std::string_view kRingBackupUsage =
-    "usage: kvferry ring backup [--token-file FILE] ADDRESS FILE\n"
-    "       kvferry ring restore [--token-file FILE] [--replace | --check] ADDRESS SOURCE\n"
-    "Copies the data of a running ring. ADDRESS is the stats_listen of any of its nodes.\n"
+    "usage: kvferry ring backup [--token-file FILE] [ADDRESS] FILE\n"
+    "       kvferry ring restore [--token-file FILE] [--replace | --check] [ADDRESS] SOURCE\n"
+    "Copies the data of a running ring. ADDRESS is the console of a node (127.0.0.1:22222).\n"
     "  backup        writes all keys and function libraries to FILE on this machine\n"
     "  restore       checks SOURCE, and then writes it to the ring; SOURCE is a backup,\n"
     "                or a running server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]\n"

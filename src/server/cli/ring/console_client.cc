@@ -109,6 +109,14 @@ base::Result<ConsoleClient::Status> ConsoleClient::status() {
       "check that this is the stats_listen of a ring node, and that the node runs this version "
       "of kvferry";
   auto body = exchange(ring::kConvergencePath, {});
+  is_known_console_ = is_known_console_ || body.has_value();
+  if (!is_known_console_ && body.error().code() == base::ErrorCode::Refused &&
+      exchange("/healthz", {}) && !exchange("/ping", {})) {
+    return base::Error(base::ErrorCode::Refused,
+                       fmt::format("{} is an admin port; give the node's console, which is its "
+                                   "stats_listen, by default {}",
+                                   address_.to_string(), kDefaultConsoleAddress));
+  }
   if (!body) {
     return failure(body.error(),
                    body.error().code() == base::ErrorCode::Refused

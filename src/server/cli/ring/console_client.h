@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "config/model.h"
 #include "core/base/memory_budget.h"
@@ -16,6 +17,8 @@
 #include "ring/model/report.h"
 
 namespace kvferry::cli {
+
+inline constexpr std::string_view kDefaultConsoleAddress = "127.0.0.1:22222";
 
 class ConsoleClient {
  public:
@@ -45,6 +48,7 @@ class ConsoleClient {
   base::Result<std::string> exchange(const std::string& path, std::string_view body);
 
   config::Endpoint address_;
+  bool is_known_console_ = false;
   base::MemoryBudget budget_{0};
   std::unique_ptr<net::Loop> loop_;
   std::unique_ptr<ring::Transport> transport_;

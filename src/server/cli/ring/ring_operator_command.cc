@@ -19,6 +19,7 @@
 #include "server/cli/ring/console_client.h"
 #include "server/cli/ring/job_tracker.h"
 #include "server/cli/ring/next_step.h"
+#include "server/cli/ring/node_names.h"
 #include "server/cli/ring/ring_status.h"
 #include "server/cli/ring/terminal_text.h"
 #include "server/cli/subcommand.h"
@@ -31,7 +32,6 @@ using convergence::OperatorCommand;
 constexpr int kExitUnhealthy = 1;  // A refused or failed command has this status too.
 constexpr int kExitNoReport = 3;
 
-constexpr std::string_view kDefaultConsoleAddress = "127.0.0.1:22222";
 constexpr base::Millis kProgressPollInterval{200};
 /// How long a node may fail to report while a command waits for it.
 constexpr base::Millis kNodeSilenceMax{10'000};
@@ -49,7 +49,7 @@ constexpr std::array<RingVerb, 9> kRingVerbs = {
      {"leave", OperatorCommand::Kind::Leave},
      {"join", OperatorCommand::Kind::Join},
      {"force", OperatorCommand::Kind::Force},
-     {"add", OperatorCommand::Kind::Add, "the new node's seed, such as 10.0.4.2:8101:c:dc1:0",
+     {"add", OperatorCommand::Kind::Add, "the new node, such as 10.0.4.2",
       OperatorCommand::Kind::ForcedAdd},
      {"remove", OperatorCommand::Kind::Remove, "the member to remove",
       OperatorCommand::Kind::ForcedRemove},
@@ -87,19 +87,18 @@ base::Error node_usage_error(std::string text) {
 
 /// Completes `request` from the operands.
 base::Result<void> read_node_operands(const RingVerb& verb, bool is_forced,
-                                      const std::vector<std::string>& operands,
-                                      NodeRequest& request) {
+                                      std::vector<std::string> operands, NodeRequest& request) {
   const std::optional<OperatorCommand::Kind> kind = is_forced ? verb.forced : verb.kind;
   const std::size_t expected = verb.operand.empty() ? 1 : 2;
-  if (operands.empty()) {
-    return node_usage_error("give the stats_listen address of a node, such as 127.0.0.1:22222");
+  // A lone operand that is an address with the console's port is no node and no datacenter.
+  if (operands.size() + 1 == expected && !(expected == 2 && operands.front().ends_with(":22222"))) {
+    operands.emplace(operands.begin(), kDefaultConsoleAddress);
   }
   if (operands.size() > expected) {
     return node_usage_error(fmt::format("unexpected argument '{}'", operands[expected]));
   }
   if (operands.size() < expected || (expected == 2 && operands.back().empty())) {
-    return node_usage_error(
-        fmt::format("give the address of a running node, then {}", verb.operand));
+    return node_usage_error(fmt::format("give {}", verb.operand));
   }
   if (const auto error = config::parse_endpoint(operands[0], {}, request.address); error.is_set()) {
     return node_usage_error("ADDRESS " + error.message);
@@ -107,8 +106,11 @@ base::Result<void> read_node_operands(const RingVerb& verb, bool is_forced,
   if (kind) {
     request.command = {.kind = *kind, .node = expected == 2 ? operands.back() : ""};
   }
-  if (request.command && verb.kind == OperatorCommand::Kind::Add) {
-    const base::Result<ring::Seed> seed = ring::parse_seed(operands.back());
+  const std::string_view node = operands.back();
+  // Only a whole seed has a token, and the other spellings need the node's report.
+  if (verb.kind == OperatorCommand::Kind::Add &&
+      std::ranges::count(node.substr(node.rfind(']') + 1), ':') > 3) {
+    const base::Result<ring::Seed> seed = ring::parse_seed(node);
     if (!seed) {
       return seed.error();
     }
@@ -136,7 +138,9 @@ class NodeSession {
       return give_up(kExitNoReport, ring::kConvergenceOffText);
     }
     if (request_.command) {
-      return run_command(*request_.command, *report);
+      const base::Result<OperatorCommand> command = complete(*request_.command, *report);
+      return command ? run_command(*command, *report)
+                     : give_up(kExitUnhealthy, command.error().text());
     }
     if (!request_.prints_json) {
       fmt::print("{}{}", status_text(*report),
@@ -146,6 +150,35 @@ class NodeSession {
   }
 
  private:
+  /// Replaces the operator's spelling of a node by the one that the console takes.
+  base::Result<OperatorCommand> complete(OperatorCommand command, convergence::Report report) {
+    if (request_.verb == "remove") {
+      const auto name = find_removed_node(command.node, report);
+      if (!name) {
+        return name.error();
+      }
+      command.node = *name;
+    }
+    if (request_.verb != "add" || !command.seed.tokens.empty()) {
+      return command;
+    }
+    // A node that has just started needs a moment to contact the members.
+    const base::SteadyTime deadline = std::chrono::steady_clock::now() + kNodeSilenceMax;
+    auto line = find_added_node(command.node, report);
+    while (!line && line.error().code() == base::ErrorCode::NotFound &&
+           std::chrono::steady_clock::now() < deadline) {
+      std::this_thread::sleep_for(kProgressPollInterval);
+      const auto status = client_.status();
+      report = status ? status->report.value_or(report) : report;
+      line = find_added_node(command.node, report);
+    }
+    const auto seed = line ? ring::parse_seed(*line) : base::Result<ring::Seed>(line.error());
+    if (!seed) {
+      return seed.error();
+    }
+    return OperatorCommand{.kind = command.kind, .node = *line, .seed = ring::node_of(*seed)};
+  }
+
   int run_command(const OperatorCommand& command, const convergence::Report& before) {
     if (command.kind == OperatorCommand::Kind::Force) {
       fmt::print("{}", force_text(before));
@@ -278,9 +311,6 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   std::vector<std::string> operands;
   if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
     return *status;
-  }
-  if (operands.empty() && !verb->kind) {
-    operands.emplace_back(kDefaultConsoleAddress);
   }
   if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
     return command.refuse(read.error().text());

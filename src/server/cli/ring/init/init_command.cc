@@ -323,7 +323,26 @@ void print_setup_table(const ring::Ring& ring, const std::string& out) {
   fmt::print("{}\n", table_text(rows, "<<<>><"));
 }
 
+std::string_view store_sentence(SetupStore store) {
+  switch (store) {
+    case SetupStore::Durable:
+      return "The store is durable. It holds only strings; hashes, lists and job queues need "
+             "--store redis.";
+    case SetupStore::Memory:
+      return "The store is a cache in each node's memory. It holds only strings, and evicts keys "
+             "when it is full.";
+    case SetupStore::Redis:
+      return "The store is Redis, which holds all data types. Give each server appendonly yes and "
+             "appendfsync always.";
+    case SetupStore::Memcached:
+      break;
+  }
+  return "The store is memcached. It serves only memcached clients, and evicts keys when it is "
+         "full.";
+}
+
 void print_next_steps(const RingSetup& setup, const std::string& out) {
+  fmt::print("{}\n", store_sentence(setup.store));
   if (setup.store_port != 0) {
     fmt::print("Each node needs a {} server of its own at {}:{}.\n",
                setup.store == SetupStore::Redis ? "Redis" : "memcached",
@@ -368,16 +387,21 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
   }
 }
 
-void print_steps_of_change(const RingSetup& setup, const std::string& out) {
-  if (setup.is_trial()) {
-    fmt::print("Start each new node with: kvferry -c {}/HOST/{}\n", out, kNodeFileName);
-  } else {
-    fmt::print("Install all files on each new host, and start its node.\n");
+void print_steps_of_change(const RingSetup& setup, const std::string& out, std::size_t added) {
+  if (added != 0 && setup.is_trial()) {
+    fmt::print("Start each new node with: kvferry -c {}/HOST/{}\nThen run:\n", out, kNodeFileName);
+  } else if (added != 0) {
+    fmt::print(
+        "Install all files on each new host, and start its node. Then run this on a member:\n");
   }
-  fmt::print(
-      "Then run 'kvferry ring add ADDRESS SEED' on a member, with that node's line in '{0}'.\n"
-      "Running nodes need only the file '{0}', and no restart.\n",
-      kSeedFileName);
+  const std::string console =
+      setup.is_trial()
+          ? fmt::format("{}:{} ", peer_address_of(setup.nodes.front()).host, kSetupConsolePort)
+          : "";
+  for (const ring::RingNode& node : std::span(setup.nodes).last(added)) {
+    fmt::print("  kvferry ring add {}{}\n", console, base::terminal_safe(seed_line(node)));
+  }
+  fmt::print("Running nodes need only the file '{}', and no restart.\n", kSeedFileName);
 }
 
 std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ring& ring) {
@@ -424,7 +448,7 @@ int run_ring_init(std::span<const std::string> arguments) {
         "the new node.crt and node.key, and the new ca.crt alone. From now on, give --from {}.\n",
         out);
   } else {
-    print_steps_of_change(init.setup(), out);
+    print_steps_of_change(init.setup(), out, request.added.size());
   }
   static_cast<void>(std::fflush(stdout));
   for (const auto& warnings : {init.warnings(), find_setup_risks(init.setup(), init.layout())}) {
