@@ -67,10 +67,13 @@ struct Export {
   std::uint64_t shape = 0;  // As in LogConfig.
   std::uint64_t id = 0;     // It is random, and the same for all pages.
   std::uint64_t page = 0;
-  std::optional<bool> takes_pieces{};  // It is set only with RingProfile::takes_pieces.
+  std::optional<bool> takes_pieces{};  // It is true only with RingProfile::takes_pieces.
+  /// The replica answers even if no leader confirms its data. It needs `takes_pieces` to be set.
+  std::optional<bool> is_forced{};
 
   static auto fields(auto& self) {
-    return std::tie(self.replica, self.shape, self.id, self.page, self.takes_pieces);
+    return std::tie(self.replica, self.shape, self.id, self.page, self.takes_pieces,
+                    self.is_forced);
   }
 };
 

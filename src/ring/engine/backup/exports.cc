@@ -27,9 +27,8 @@ void Exports::serve(const Export& request, Respond<ExportReply> respond) {
     } else if (open_.size() >= kExportsMax) {
       refusal.error = "it is serving too many backups";
     } else {
-      open_[request.id] =
-          std::make_shared<RangeExport>(node_, logs_, browse_service_, status->config.ballot,
-                                        range->range->places, request.takes_pieces.has_value());
+      open_[request.id] = std::make_shared<RangeExport>(
+          node_, logs_, browse_service_, status->config.ballot, range->range->places, request);
     }
     if (!refusal.error.empty()) {
       respond(&refusal);

@@ -32,14 +32,15 @@ std::string exported_key_text(std::string_view name) {
 }  // namespace
 
 RangeExport::RangeExport(NodeContext& node, const RangeLogs& logs, BrowseService& browse_service,
-                         const Stamp& ballot, PlaceSet places, bool takes_pieces)
+                         const Stamp& ballot, PlaceSet places, const Export& request)
     : node_(node),
       logs_(logs),
       browse_service_(browse_service),
       ballot_(ballot),
       places_(std::move(places)),
       generation_(node.state.generation()),
-      takes_pieces_(takes_pieces) {}
+      takes_pieces_(request.takes_pieces.value_or(false)),
+      is_forced_(request.is_forced.value_or(false)) {}
 
 void RangeExport::fail(std::string reason) {
   if (error_.empty()) {
@@ -86,8 +87,11 @@ void RangeExport::serve(std::uint64_t page, Respond<ExportReply> respond) {
 void RangeExport::start() {
   browse_service_.await_completeness(
       places_, [this, self = shared_from_this()](bool has_caught_up) {
-        if (!has_caught_up) {
-          fail("it cannot catch up with a leader of the range");
+        has_no_leader_ = !has_caught_up;
+        if (has_no_leader_ && !is_forced_) {
+          fail(
+              "it cannot catch up with a leader of the range; if the ring has lost its majority, "
+              "--force saves what this replica has");
         }
         // With the SideLock held, the log is not writing, so the data matches the hard state.
         node_.side_lock.enter(SideLock::Side::Keys, [this, self] {
@@ -116,6 +120,8 @@ void RangeExport::walk() {
     save_listed();
   } else if (cursor_ < node_.records.segment_count()) {
     list_segments();
+  } else if (has_no_leader_) {
+    answer(true);
   } else {
     confirm();
   }

@@ -34,7 +34,7 @@ inline constexpr base::Millis kExportStallMax{2'000};
 class RangeExport : public std::enable_shared_from_this<RangeExport> {
  public:
   RangeExport(NodeContext& node, const RangeLogs& logs, BrowseService& browse_service,
-              const Stamp& ballot, PlaceSet places, bool takes_pieces);
+              const Stamp& ballot, PlaceSet places, const Export& request);
 
   /// Pages must be requested one at a time, counting from 0.
   void serve(std::uint64_t page, Respond<ExportReply> respond);
@@ -88,6 +88,8 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   const PlaceSet places_;
   const std::uint64_t generation_;
   const bool takes_pieces_;
+  const bool is_forced_;
+  bool has_no_leader_ = false;
   std::string error_;
 
   bool has_position_ = false;

@@ -23,6 +23,7 @@ constexpr int kExitTransferWithoutNode = 3;
 
 struct TransferRequest {
   bool is_restore = false;
+  bool is_forced = false;
   config::Endpoint address{};
   std::vector<std::string> token_files{};  // The last one counts.
   RestoreOptions options{};                // A backup uses only the path.
@@ -74,6 +75,8 @@ Subcommand transfer_command(const std::string& verb, TransferRequest& request) {
   if (request.is_restore) {
     command.options.push_back({"--replace", &request.options.may_replace});
     command.options.push_back({"--check", &request.options.only_checks});
+  } else {
+    command.options.push_back({"--force", &request.is_forced});
   }
   return command;
 }
@@ -102,9 +105,10 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
                    status ? std::string(ring::kConvergenceOffText) : status.error().text());
   }
   RingClient client(**console, request.address.to_string(), *token);
-  const auto done = request.is_restore
-                        ? restore_ring(client, request.options, report->ring_id, line)
-                        : back_up_ring(client, request.options.path, report->ring_id, line);
+  const auto done =
+      request.is_restore
+          ? restore_ring(client, request.options, report->ring_id, line)
+          : back_up_ring(client, request.options.path, report->ring_id, request.is_forced, line);
   return done ? 0 : give_up(kExitTransferFailed, done.error().text());
 }
 

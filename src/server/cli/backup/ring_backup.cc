@@ -17,8 +17,12 @@ namespace {
 class RingBackup {
  public:
   RingBackup(RingClient& client, convergence::RingProfile ring, BackupWriter& writer,
-             ProgressLine& line)
-      : client_(client), ring_(std::move(ring)), writer_(writer), line_(line) {}
+             bool is_forced, ProgressLine& line)
+      : client_(client),
+        ring_(std::move(ring)),
+        writer_(writer),
+        is_forced_(is_forced),
+        line_(line) {}
 
   base::Result<void> run() {
     for (const convergence::BucketProfile& bucket : ring_.buckets) {
@@ -66,7 +70,9 @@ class RingBackup {
       if (!failure || failure->empty()) {
         return failure ? base::Result<void>() : failure.error();
       }
-      const std::string text = fmt::format("cannot read range {}: {}", range().name, *failure);
+      const std::string text =
+          fmt::format("cannot read {}: {}",
+                      ring_.ranges.size() == 1 ? "the ring" : "range " + range().name, *failure);
       if (attempt == kTransferAttemptsMax) {
         return base::Error(base::ErrorCode::Refused, text);
       }
@@ -99,10 +105,14 @@ class RingBackup {
   base::Result<std::string> copy_from(convergence::NodeId replica) {
     constexpr std::uint64_t kWholeRange = 1'000;
     convergence::BackupKey key;
-    const std::optional<bool> takes_pieces =
-        ring_.takes_pieces == true ? ring_.takes_pieces : std::nullopt;
-    for (convergence::Export request{replica, range().shape, client_.random_id(), 0, takes_pieces};;
-         ++request.page) {
+    convergence::Export request{replica, range().shape, client_.random_id()};
+    if (is_forced_ || ring_.takes_pieces == true) {
+      request.takes_pieces = ring_.takes_pieces == true;
+    }
+    if (is_forced_) {
+      request.is_forced = true;
+    }
+    for (;; ++request.page) {
       const auto page = client_.read(request);
       if (!page) {
         return page.error();
@@ -133,6 +143,7 @@ class RingBackup {
   RingClient& client_;
   convergence::RingProfile ring_;
   BackupWriter& writer_;
+  bool is_forced_;
   ProgressLine& line_;
   std::size_t index_ = 0;  // The index of the current range.
   std::uint64_t keys_ = 0;
@@ -141,7 +152,7 @@ class RingBackup {
 }  // namespace
 
 base::Result<void> back_up_ring(RingClient& client, const std::string& path,
-                                const std::string& ring_id, ProgressLine& line) {
+                                const std::string& ring_id, bool is_forced, ProgressLine& line) {
   const auto ring = client.profile();
   if (!ring) {
     return ring.error();
@@ -153,7 +164,12 @@ base::Result<void> back_up_ring(RingClient& client, const std::string& path,
   }
   BackupWriter writer(*file, path,
                       {ring->unix_ms, ring_id.empty() ? std::nullopt : std::optional(ring_id)});
-  RingBackup backup(client, *ring, writer, line);
+  if (is_forced) {
+    line.print(
+        "warning: without a majority, this backup can lack the latest writes, and have some that "
+        "failed");
+  }
+  RingBackup backup(client, *ring, writer, is_forced, line);
   if (const auto copied = backup.run(); !copied) {
     return base::Error(copied.error().code(), copied.error().text() + ". No backup was written.");
   }

@@ -11,8 +11,8 @@
 namespace kvferry::cli {
 
 /// A range whose replica fails begins again on another one. `path` changes only if all succeed.
-/// `ring_id` is as in the node's report.
+/// `ring_id` is as in the node's report. With `is_forced`, a replica needs no leader.
 base::Result<void> back_up_ring(RingClient& client, const std::string& path,
-                                const std::string& ring_id, ProgressLine& line);
+                                const std::string& ring_id, bool is_forced, ProgressLine& line);
 
 }  // namespace kvferry::cli
