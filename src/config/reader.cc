@@ -35,7 +35,7 @@ std::string expectation(const KeyInfo& info) {
       return fmt::format("must be a duration from {} to {} with its unit, such as 250ms or 2s",
                          millis_text(info.least), millis_text(info.most));
     case ValueType::Bytes:
-      return fmt::format("must be a size from {} to {}, such as 65536, 16kb, 16mb or 2gb",
+      return fmt::format("must be a size from {} to {}, in bytes or with a unit",
                          bytes_text(static_cast<std::uint64_t>(info.least)),
                          bytes_text(static_cast<std::uint64_t>(info.most)));
     default:

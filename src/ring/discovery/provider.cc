@@ -96,6 +96,7 @@ void Provider::set_peers(Peers peers) {
 
 void Provider::note_success() {
   ++figures_.answers;
+  failure_.clear();
   backoff_.on_success();
   if (!std::exchange(figures_.is_up, true)) {
     log().write(base::LogLevel::Notice, "seeds", "the seed provider is available");
@@ -104,6 +105,7 @@ void Provider::note_success() {
 
 base::Millis Provider::note_failure(const base::Error& error) {
   ++figures_.failures;
+  failure_ = error.text();
   figures_.is_up = false;
   transport_.address_choice = backend::next_random(random_);
   const base::Millis delay = backoff_.on_failure(backend::next_random(random_));

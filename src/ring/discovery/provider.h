@@ -63,6 +63,8 @@ class Provider {
   /// Until the first response, returns the `dyn_seeds`, or no value if there are none.
   const Peers& peers() const noexcept { return peers_; }
   const ProviderFigures& figures() const noexcept { return figures_; }
+  /// Returns why the last attempt has failed, or an empty text if it has succeeded.
+  const std::string& failure() const noexcept { return failure_; }
 
  protected:
   /// `retry_max` is the longest wait after a failure.
@@ -95,6 +97,7 @@ class Provider {
   Transport transport_;
   Peers peers_;
   ProviderFigures figures_;
+  std::string failure_;
   backend::Backoff backoff_;
   std::uint64_t random_;
   base::LogThrottle throttle_;

@@ -17,8 +17,9 @@ std::string lost_voters_text(const Node& node, const LogRange& range,
         "is lost, stop its nodes and run `kvferry ring failover --force ADDRESS {}`",
         node.directory.ordering().datacenter, node.context.roster.own().entry.datacenter);
   }
-  const std::string problem = fmt::format("the range {} has no majority without {}",
-                                          name_of(range.range->places), fmt::join(lost, " and "));
+  const std::string problem = fmt::format(
+      "{} has no majority without {}",
+      range_text(node.context.layout(), name_of(range.range->places)), fmt::join(lost, " and "));
   // Each of two replicas has every acknowledged write. But the other one gives the same advice if
   // it is only cut off, and following it on both sides would make two rings.
   if (range.voters.size() == 2 && lost.size() == 1) {

@@ -146,6 +146,15 @@ void add_setting_notices(const NodeContext& node, std::vector<Notice>& notices) 
   add_level_notices(node, profiles, &Profile::reads_at_dc_one, "read_consistency", notices);
   add_level_notices(node, profiles, &Profile::writes_at_dc_one, "write_consistency", notices);
   add_shared_store_notices(node, profiles, notices);
+  const StoreOpening& store = node.state.opening();
+  const bool is_redis = store.format.starts_with("redis ") || store.format.starts_with("valkey ");
+  if (node.state.is_ready() && is_redis && !store.syncs_writes) {
+    notices.push_back(
+        member_notice(node, Notice::Kind::Settings, node.self(),
+                      "has a Redis server that is not known to sync each write, so the node must "
+                      "recover after each "
+                      "restart of that server; set appendonly yes and appendfsync always"));
+  }
 }
 
 }  // namespace kvferry::convergence

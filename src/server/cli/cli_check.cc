@@ -9,6 +9,7 @@
 #include "config/mcrouter/loader.h"
 #include "config/problem.h"
 #include "config/server_loader.h"
+#include "core/base/text.h"
 #include "server/cli/start_check.h"
 #include "server/cli/subcommand.h"
 
@@ -53,7 +54,10 @@ config::LoadedServer server_for_scripts(const CheckOptions& options) {
 
 /// Decides whether the files are Lua scripts. Returns what is wrong with `options`, if anything.
 std::string settle_check_options(CheckOptions& options) {
-  const auto is_script = [](const std::string& path) { return path.ends_with(".lua"); };
+  const auto is_script = [](const std::string& path) {
+    return path.size() >= 4 &&
+           base::equals_any_case(std::string_view(path).substr(path.size() - 4), ".lua");
+  };
   // Files that load as a configuration are not scripts, even if their names end in .lua.
   options.is_lua = options.lua_argument || (std::ranges::any_of(options.paths, is_script) &&
                                             !config::load_server(options.paths).loaded.model);

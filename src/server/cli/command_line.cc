@@ -58,7 +58,7 @@ constexpr const char* kUsage =
     "                         serve only Redis clients with this password, by default on port "
     "6379\n"
     "      --admin ADDRESS     serve the dashboard and metrics there, e.g. 127.0.0.1:9115\n"
-    "      --memory SIZE      memory of the cache or durable store, e.g. 256mb (64mb)\n"
+    "      --memory SIZE      memory of the cache (64mb) or the durable store (128mb)\n"
     "      --workers N        worker threads (one per CPU)\n"
     "      --io ENGINE        auto, uring or epoll (auto)\n"
     "  -t, --test-conf        check the configuration, then exit\n"
@@ -397,7 +397,9 @@ runtime::ConfigSource config_source_of(const ServerFlags& flags) {
     process.log.file = flags.log_file.value_or(process.log.file.empty() ? flags.default_log_file
                                                                         : process.log.file);
     process.log.level = flags.log_level.value_or(process.log.level);
-    process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
+    if (flags.data_directory.empty()) {
+      process.store.memory_bytes = flags.store_memory_bytes.value_or(process.store.memory_bytes);
+    }
     if (flags.admin) {
       (process.admin ? *process.admin : process.admin.emplace()).endpoint = *flags.admin;
     }

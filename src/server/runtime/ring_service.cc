@@ -170,6 +170,16 @@ convergence::Report RingService::report() const {
                                 .text = report.name + ": " + certificate.validity.warning(now)});
     }
   }
+  if (const ring::Provider* const seeds = node_->seed_provider();
+      seeds != nullptr && !seeds->failure().empty()) {
+    report.notices.push_back(
+        {.kind = convergence::Notice::Kind::StaleSeeds,
+         .node = report.name,
+         .address = node_->config().label(),
+         .text = report.name +
+                 " cannot read its seeds, which it needs if it starts with an empty store: " +
+                 seeds->failure()});
+  }
   return report;
 }
 

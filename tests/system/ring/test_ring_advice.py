@@ -71,7 +71,8 @@ class AdvisedRing(ConvergingRing):
     def check_mended(self):
         self.wait_healthy()
         for node in self.running():
-            self.wait(lambda at=node: not self.report(at)["notices"], "the notices end")
+            self.wait(lambda at=node: all("appendfsync" in notice["text"] for notice in self.report(at)["notices"]),
+                      "only the notice of Redis's persistence is left")
         self.check_serving(*self.running())
 
     def wait_refusal(self, node, reason: str):

@@ -107,4 +107,9 @@ class Layout {
   std::uint64_t hash_ = 0;
 };
 
+/// Names the range within a sentence. The only range of a ring has no number in `status`.
+inline std::string range_text(const Layout& layout, const std::string& name) {
+  return layout.ranges().size() == 1 ? "the ring" : "the range " + name;
+}
+
 }  // namespace kvferry::convergence

@@ -144,6 +144,9 @@ std::string ranges_text(const convergence::Report& report) {
   if (report.condition >= Condition::Left) {
     return "The node is outside the ring, and does not know its leaders.\n";
   }
+  if (report.ranges.empty() && report.condition == Condition::StoreDown) {
+    return "The node does not know the leaders while its store is down.\n";
+  }
   if (report.ranges.empty()) {
     // A node that has yet to meet the others does not know their protocol.
     const bool is_new = report.condition == convergence::Condition::Starting ||

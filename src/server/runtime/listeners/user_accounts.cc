@@ -39,6 +39,12 @@ std::string UserAccounts::load_file() {
   if (!users) {
     return error_reply(users.error().text() + "; the users are unchanged");
   }
+  if (!users->has_own_default()) {
+    log_.write(base::LogLevel::Warning, "app",
+               "the ACL file does not define the user 'default', so clients that do not log in may "
+               "run every command",
+               {{"path", acl_file_}});
+  }
   replace(std::move(users).value());
   return "+OK\r\n";
 }

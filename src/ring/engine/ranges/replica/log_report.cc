@@ -51,7 +51,7 @@ std::string pending_handover(const NodeContext& node, const LogDirectory& direct
     const RangeStatus* const status = directory.status_of(node.self(), range);
     const RangeReplica* const own = status == nullptr ? nullptr : logs.find(status->config.ballot);
     if (own != nullptr && own->log().expects_handover()) {
-      return "the range " + name_of(range.range->places) +
+      return range_text(node.layout(), name_of(range.range->places)) +
              " is about to return to its preferred leader; wait a few seconds";
     }
   }
@@ -87,11 +87,12 @@ std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs) {
   }
   const RangeLogs::Dispute& first = disputes.front();
   return fmt::format(
-      "the range {} has two histories, one on {} and one on {}, as after a volume was put "
+      "{} has two histories, one on {} and one on {}, as after a volume was put "
       "back; each may have acknowledged writes that the other lacks, and both keep their "
       "data. Run `kvferry ring force` on the node whose history should stay, which discards "
       "the writes that only the other history has",
-      name_of(first.range->range->places), node.name(first.node), node.name(first.rival));
+      range_text(node.layout(), name_of(first.range->range->places)), node.name(first.node),
+      node.name(first.rival));
 }
 
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
@@ -114,12 +115,13 @@ std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
   }
   for (const RangeReport& range : report_ranges(node, directory, logs)) {
     if (range.leader.empty()) {
-      return "the range " + range.name +
+      return range_text(node.layout(), range.name) +
              " has no leader; it gets one when a majority of its replicas is up";
     }
     for (const RangeReplicaReport& replica : range.replicas) {
       if (replica.role == RangeReplicaReport::Role::Copying) {
-        return replica.name + " is catching up with the leader of the range " + range.name + "; " +
+        return replica.name + " is catching up with the leader of " +
+               range_text(node.layout(), range.name) + "; " +
                (store_advice.empty() ? "wait for it" : store_advice);
       }
     }
