@@ -71,13 +71,17 @@ constexpr const char* kUsage =
     "  -a, --stats-addr HOST  serve them on this address (127.0.0.1)\n"
     "  -D, --describe-stats   explain those statistics\n"
     "  -h, --help             print this\n"
-    "  -V, --version          print the version\n"
+    "  -V, --version          print the version; with --verbose also the optional features\n"
     "\n"
     "Accepted for twemproxy's and Dynomite's service files, without effect:\n"
     "-m, --mbuf-size, -i, --stats-interval, -g, --gossip, -M, --max-msgs, -x, --admin-operation,\n"
     "-y, --admin-param.\n"
     "Through a link named nutcracker, dynomite, mcrouter or memcached, that program's defaults "
     "apply.\n";
+
+constexpr const char* kOptionalFeatures =
+#include <optional_features.inc>
+    ;
 
 constexpr std::uint64_t kStoreBytesMin = std::uint64_t{1} << 20;
 constexpr std::int64_t kStoreBytesMax = std::int64_t{1} << 50;
@@ -361,6 +365,11 @@ CommandLine parse_command_line(int argc, char** argv) {
                                    nullptr);  // NOLINT(concurrency-mt-unsafe): no thread yet
     if (option == -1) {
       break;
+    }
+    // Elsewhere --verbose takes a level.
+    if (option == 'V' && optind < argc && std::string_view(argv[optind]) == "--verbose") {
+      return print_and_exit(line.program,
+                            "kvferry " + std::string(stats::kVersion) + "\n" + kOptionalFeatures);
     }
     // optopt is 0 only for an unknown long option, which is then the word before optind.
     const std::string_view unknown = option == '?' && optopt == 0 ? argv[optind - 1] : "";
