@@ -24,7 +24,7 @@ class MultiKeyTest : public testing::Test {
   static std::string run(store::Store& store, const Words& words) {
     std::string text;
     resp::ReplyWriter reply(resp::Version::Two, text);
-    StoreCommands(store).run(std::vector<std::string_view>(words.begin(), words.end()), kNow,
+    StoreCommands(store).run(std::vector<std::string_view>(words.begin(), words.end()), 0, kNow,
                              reply);
     return text;
   }
