@@ -25,10 +25,11 @@ _kvferry() {
       options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove --new-authority'
       [[ $previous != --store ]] || words='durable memory redis memcached'
       ;;
-    ring:backup) options='--token-file' ;;
+    ring:backup) options='--token-file --force' ;;
     ring:restore) options='--token-file --replace --check' ;;
     ring:status) options='--json' ;;
-    ring:repair | ring:scrub | ring:leave | ring:join | ring:force) options='--no-wait' ;;
+    ring:repair | ring:scrub | ring:leave | ring:join) options='--no-wait' ;;
+    ring:force) options='--check --no-wait' ;;
     ring:add | ring:remove | ring:failover) options='--force --no-wait' ;;
     ring:*) options='--add --remove' ;;
     upgrade:*) options='' ;;

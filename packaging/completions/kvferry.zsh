@@ -12,7 +12,7 @@ _kvferry_ring() {
     'add:make a running node a member, or let it replace one'
     'leave:hand the keys over and leave the ring'
     'join:become a member and wait until the node serves'
-    'force:end a blocked recovery'
+    'force:decide what a blocked node cannot'
     'remove:take an unreachable member out of the ring'
   )
   (( CURRENT == 2 )) && _describe action actions
@@ -25,13 +25,14 @@ _kvferry_ring() {
         '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
         '*--remove[drop a node]:host:' '*:node:'
       ;;
-    backup) _arguments '--token-file[the admin token]:file:_files' '*:file:_files' ;;
+    backup) _arguments '--force[also without a majority]' '--token-file[the admin token]:file:_files' '*:file:_files' ;;
     restore)
       _arguments '--token-file[the admin token]:file:_files' '(--check)--replace[overwrite existing keys]' \
         '(--replace)--check[only check the source]' '*:file:_files'
       ;;
     status) _arguments '--json[print JSON]' '*:address:' ;;
-    repair|scrub|leave|join|force) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
+    force) _arguments '--check[only say what it would do]' '--no-wait[return without showing progress]' '*:address:' ;;
+    repair|scrub|leave|join) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
     add|remove|failover) _arguments '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
   esac

@@ -96,7 +96,7 @@ def test_the_exit_status_of_status_is_the_health(console):
     assert done.stdout.splitlines()[1].split()[:6] == ["dc1/a/0", "*", "127.0.0.1:8101", "serving", "1.5", "s"]
     blocked = report(state="recovering", blocked_by="start dc1/b/0")
     done = ring_command("status", console(blocked).address)
-    assert done.returncode == 1 and done.stdout.endswith("blocked: start dc1/b/0\n")
+    assert done.returncode == 1 and "\nblocked: start dc1/b/0\nnext: " in done.stdout
     done = ring_command("status", "--json", console(blocked).address)
     assert done.returncode == 1 and json.loads(done.stdout) == blocked
 
@@ -121,12 +121,13 @@ def test_a_node_that_is_not_running_is_reported():
 
 
 @pytest.mark.parametrize("words, message", [
-    (["repair"], "give the stats_listen address"), (["status", "nowhere"], "ADDRESS must be host:port"),
+    (["remove"], "give the member to remove"), (["status", "nowhere"], "ADDRESS must be host:port"),
     (["status", "--no-wait", "a:1"], "no option '--no-wait'"), (["repair", "--json", "a:1"], "no option '--json'"),
-    (["leave", "a:1", "b:1"], "unexpected argument 'b:1'"), (["remove", "a:1"], "then the member to remove")])
+    (["leave", "a:1", "b:1"], "unexpected argument 'b:1'"), (["remove", "127.0.0.1:22222"], "give the member to remove")])
 def test_a_wrong_command_line_is_explained(tmp_path, words, message):
     done = ring_command(*words, cwd=tmp_path)
     assert done.returncode == 2 and message in done.stderr and "usage:" in done.stderr
+    assert done.stderr.count("\n") == 2, "the cause, and one line of usage"
 
 
 def test_a_file_may_have_the_name_of_a_command(console, tmp_path):

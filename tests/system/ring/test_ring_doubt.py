@@ -9,6 +9,7 @@ import pytest
 from support.converging_ring import PATIENCE_SECONDS, ConvergingRing, name_of
 from support.faulty_ring import FaultyRing
 from support.kvferry import run
+from support.next_step import type_commands, wait_step
 from support.redis import RedisServer
 from support.ring import engine_in_turn
 
@@ -247,8 +248,8 @@ def test_with_damage_on_all_replicas_the_advised_command_restores_every_key(tmp_
         assert not any((node.store.path / "damaged").exists() for node in ring.nodes)
 
         chosen = ring.nodes[0]
-        code, output = command(chosen, "force")
-        assert code == 0, output
+        commands = wait_step(ring, "127.0.0.1:%d" % chosen.console_port, "ring force")
+        assert "discards the writes that only this node has" in type_commands(commands)
         for node in ring.nodes:
             wait_refilled(ring, node, "damage")
         ring.wait_healthy()

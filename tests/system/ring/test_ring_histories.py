@@ -7,6 +7,7 @@ import pytest
 
 from support.converging_ring import ConvergingRing, name_of
 from support.kvferry import run
+from support.next_step import type_commands, wait_step
 from support.redis import RedisServer
 from support.ring import engine_in_turn
 from support.ring_backup import address_of
@@ -70,7 +71,7 @@ class VolumeRing(ConvergingRing):
 
     def choose(self, node):
         """A node reports a caller's dispute at once, but acts only on the answer to its own call, which follows shortly."""
-        self.wait(lambda: run("ring", "force", address_of(node)).returncode == 0, "the node accepts the choice")
+        assert "force: discards" in type_commands(wait_step(self, address_of(node), "ring force " + address_of(node)))
 
     def write(self, node, value: bytes):
         with self.strings(node) as client:

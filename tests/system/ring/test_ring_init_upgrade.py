@@ -70,6 +70,27 @@ def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, st
         assert not ring.logged(RECOVERY, DOUBT)
 
 
+@pytest.mark.parametrize("store", ["durable", "redis", "memory"])
+def test_an_upgraded_ring_goes_back_node_by_node(tmp_path, store):
+    with old_ring(tmp_path, store) as ring:
+        def restart_in_turn(values: dict) -> dict:
+            for node in ring.leader_first():
+                values |= ring.write(node, numbered(str(len(values)), 50))
+                with restarted(ring, node):
+                    pass
+                ring.wait_healthy()
+            return values
+
+        restart_in_turn({})
+        assert ring.insist(ring.leader(), "FLUSHALL") == b"OK"
+        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
+            values = restart_in_turn({})
+        assert ring.insist(ring.leader(), "DBSIZE") == len(values)
+        for node in ring.nodes:
+            assert ring.read(node, values) == values
+        ring.wait_stored(values)
+
+
 @pytest.mark.parametrize("store", ["durable", "memory"])
 def test_databases_and_long_keys_are_refused_until_the_last_node_is_upgraded(tmp_path, store):
     requests = [(1, "SET", "k", "v"), (0, "SET", "k" * 251, "v"), (0, "SET", "", "v"),

@@ -1,0 +1,82 @@
+#include "server/cli/ring/next_step.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "server/cli/ring/node_names.h"
+
+namespace kvferry::cli::next_step_test {
+namespace {
+
+using convergence::Condition;
+using convergence::Notice;
+using convergence::Report;
+using testing::EndsWith;
+
+Report serving_ring() {
+  return {.name = "dc1/a/0",
+          .condition = Condition::Serving,
+          .members = {
+              {.name = "dc1/a/0",
+               .address = "10.0.1.2:8101",
+               .is_self = true,
+               .condition = Condition::Serving},
+              {.name = "dc1/b/0", .address = "10.0.2.2:8101", .condition = Condition::Serving},
+              {.name = "dc1/c/0", .address = "[fd00::3]:8101", .condition = Condition::Serving}}};
+}
+
+Report with_notice(Notice::Kind kind, const std::string& node) {
+  Report report = serving_ring();
+  report.blocked_by = "it is kept out";
+  report.notices = {{kind, node, "10.0.4.2:8101", report.blocked_by}};
+  return report;
+}
+
+TEST(NextStep, SaysWaitOnlyIfTheObstacleEndsByItself) {
+  Report report = serving_ring();
+  report.members[1].condition = Condition::Recovering;
+  EXPECT_EQ(next_step_text(report, "host:1"), "next: the ring is healing by itself, so wait.\n");
+  report.blocked_by = "check the firewall";
+  EXPECT_THAT(next_step_text(report, "host:1"), EndsWith(":\n  kvferry ring status host:1\n"));
+}
+
+TEST(NextStep, GivesTheSeedOfAProposedNode) {
+  EXPECT_THAT(next_step_text(with_notice(Notice::Kind::Proposed, "dc1/c/7"), "host:1"),
+              EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:7\n"));
+}
+
+TEST(NextStep, AnotherHostsNameStaysOneWordInAShell) {
+  EXPECT_THAT(next_step_text(with_notice(Notice::Kind::Proposed, "dc1/$(id)'/7"), "host:1"),
+              EndsWith(" '10.0.4.2:8101:$(id)'\\'':dc1:7'\n"));
+}
+
+TEST(NextStep, ANodeThatIsOutvotedDoesNotAdviseDiscardingTheMajority) {
+  Report report = serving_ring();
+  report.condition = Condition::Foreign;
+  report.force.action = convergence::ForceReport::Action::ChooseHistory;
+  EXPECT_THAT(next_step_text(report, "host:1"),
+              EndsWith("on a node that serves:\n  kvferry ring force\n"));
+}
+
+TEST(NodeNames, EverySpellingFindsTheNode) {
+  const Report report = with_notice(Notice::Kind::Proposed, "dc1/c/7");
+  for (const char* const given :
+       {"10.0.4.2", "10.0.4.2:8101", "10.0.4.2:c:dc1", "10.0.4.2:8101:c:dc1"}) {
+    EXPECT_EQ(*find_added_node(given, report), "10.0.4.2:8101:c:dc1:7") << given;
+  }
+  EXPECT_FALSE(find_added_node("10.0.4.2:b:dc1", report));
+  for (const char* const given :
+       {"[fd00::3]", "[fd00::3]:c:dc1", "[fd00::3]:8101:c:dc1:0", "dc1/c/0"}) {
+    EXPECT_EQ(*find_removed_node(given, report), "dc1/c/0") << given;
+  }
+}
+
+TEST(NodeNames, AHostWithTwoNodesNeedsItsPort) {
+  Report report = serving_ring();
+  report.members[1].address = "10.0.1.2:9101";
+  EXPECT_FALSE(find_removed_node("10.0.1.2", report));
+  EXPECT_EQ(*find_removed_node("10.0.1.2:9101", report), "dc1/b/0");
+}
+
+}  // namespace
+}  // namespace kvferry::cli::next_step_test
