@@ -3,7 +3,8 @@
 #
 # Usage: tools/install.sh GROUP...      groups: run build package lint test guest
 #
-# Says nothing when all is there. Needs root or sudo only when something is missing. Without apt, it only checks the group run.
+# Says nothing when all is there. Needs root or sudo only when something is missing. No service that it
+# installs is started or enabled. Without apt, it only checks the group run.
 set -eu
 
 if ! command -v apt-get >/dev/null 2>&1; then
@@ -64,17 +65,17 @@ for group in "$@"; do
 done
 [ -n "$missing" ] || exit 0
 
+echo "kvferry installs these Debian packages, which needs root:$missing" >&2
+
 as_root=
 if [ "$(id -u)" -ne 0 ]; then
   command -v sudo >/dev/null 2>&1 || {
-    echo "kvferry needs these packages, and neither is this root nor is there sudo. As root:" >&2
+    echo "This is not root, and there is no sudo. As root:" >&2
     echo "  apt-get install --no-install-recommends$missing" >&2
     exit 1
   }
   as_root=sudo
 fi
-
-echo "Installing:$missing" >&2
 
 # Debian starts a server when its package is installed. The tests start their own, and a memcached on its usual port
 # would stand in kvferry's way, so services stay off during this installation (unless a policy is already in place).
@@ -85,10 +86,30 @@ if [ ! -e $policy ]; then
   $as_root chmod 755 $policy
   made_policy=yes
 fi
-remove_policy() {
+
+# The policy does not keep a package from enabling its service for the next boot.
+enabled_units() {
+  for link in /etc/systemd/system/*.wants/* /etc/rc[2-5].d/S*; do
+    [ ! -L "$link" ] || echo "$link"
+  done
+}
+enabled_before=$(enabled_units)
+disable_new_units() {
+  enabled_units | while read -r link; do
+    printf '%s\n' "$enabled_before" | grep -qxF "$link" && continue
+    name=${link##*/}
+    case $link in
+      /etc/rc*) $as_root update-rc.d "${name#S[0-9][0-9]}" disable >/dev/null 2>&1 || true ;;
+      # Units of systemd itself and of the base system, such as getty and the timers, are not servers.
+      */multi-user.target.wants/*.service | */sockets.target.wants/*) $as_root rm -f "$link" ;;
+    esac
+  done
+}
+clean_up() {
+  disable_new_units
   [ -z "$made_policy" ] || $as_root rm -f $policy
 }
-trap remove_policy EXIT
+trap clean_up EXIT
 trap 'exit 130' INT TERM
 
 apt_get() {
