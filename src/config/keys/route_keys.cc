@@ -420,7 +420,7 @@ constexpr RouteKindInfo kKinds[] = {
     {"chunks", RouteKind::Chunks, kChunksKeys, kNeedsChild,
      "The route stores [large values](routes.md#large-values) in chunks.", RouteClients::Memcached},
     {"bridge", RouteKind::Bridge, kBridgeKeys, kNeedsChild,
-     "The route [translates](lua.md#bridges) between the memcached and Redis protocols."},
+     "The route [translates](routelib.md#bridges) between the memcached and Redis protocols."},
     {"null", RouteKind::Null, {}, {}, "The route replies as an empty server would."},
     {"error", RouteKind::Error, kErrorKeys, kNeedsText, "The route returns an error."},
     {"commands",

@@ -15,7 +15,7 @@ from support.ring import engine_in_turn
 from support.serial_history import ALL_FORMS, UPDATES, SerialWorkload
 
 RACKS = {"%s/%s" % (datacenter, rack): 1 for datacenter in ("east", "west") for rack in "abc"}
-MANUAL = (ROOT / "docs" / "ring-runbook.md").read_text()
+MANUAL = (ROOT / "docs" / "datacenters.md").read_text()
 
 
 class TwoDatacenters(FaultyRing):

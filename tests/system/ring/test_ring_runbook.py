@@ -59,10 +59,10 @@ def test_a_host_moves_to_a_new_address_with_its_disk(start_ring, tmp_path):
 @pytest.mark.slow
 def test_a_datacenter_is_added_and_dropped(start_ring):
     reader = start_ring("ring-5", "10.0.9.2")
-    reader.follow(document_block(RUNBOOK, "guide-add-datacenter"))
+    reader.follow(document_block(ROOT / "docs/datacenters.md", "guide-add-datacenter"))
     assert len(members(reader)) == 6
     assert reader.type("redis-cli -h 10.0.7.2 -p 8102 set order:2 sent") == "OK\n"
-    reader.follow(document_block(RUNBOOK, "guide-drop-datacenter"))
+    reader.follow(document_block(ROOT / "docs/datacenters.md", "guide-drop-datacenter"))
     assert members(reader) == ["10.0.1.2", "10.0.2.2", "10.0.9.2"]
     assert reader.type("redis-cli -h 10.0.2.2 -p 8102 mget order:1 order:2") == '1) "paid"\n2) "sent"\n'
 
