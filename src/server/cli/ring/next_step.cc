@@ -101,7 +101,9 @@ class StepFinder {
           "this on a node that serves",
           {"kvferry ring force"}};
     }
-    return force("choose the history that stays, after copying the stores that you give up");
+    return force(
+        "stop the applications, and copy the files of the stores that you give up. Then run this "
+        "only on a node whose history should stay");
   }
 
   std::optional<NextStep> admit_host() const {
@@ -192,7 +194,8 @@ class StepFinder {
     }
     if (const std::vector<std::string> lost = lost_voters(); !lost.empty()) {
       NextStep step{start +
-                    ", make sure of that, and give up the writes that only the lost nodes have"};
+                    ", make sure of that, save this replica with 'kvferry ring backup --force "
+                    "FILE', and give up the writes that only the lost nodes have"};
       for (const std::string& name : lost) {
         step.commands.push_back(command("remove --force", name));
       }
@@ -204,7 +207,16 @@ class StepFinder {
       return NextStep{fmt::format("{}, run this on {}", start, host_in(waiting->address)),
                       {"kvferry ring status"}};
     }
-    return NextStep{start + ", replace the host as the runbook says, or take the node out",
+    for (const Notice& notice : report_.notices) {
+      if (notice.kind == Notice::Kind::Proposed && std::ranges::count(down, notice.node) != 0) {
+        return NextStep{
+            fmt::format("{}, let {} replace {}", start, host_in(notice.address), notice.node),
+            {command("add", seed_of(notice.node, notice.address))}};
+      }
+    }
+    return NextStep{start +
+                        ", start a replacement with the files of 'kvferry ring init --from', and "
+                        "look again. Only if you want one replica fewer, take the node out",
                     {command("remove", down.front())}};
   }
 

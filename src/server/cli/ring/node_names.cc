@@ -69,8 +69,8 @@ base::Result<std::string> find_added_node(std::string_view given,
   if (found.empty()) {
     return base::Error(
         base::ErrorCode::NotFound,
-        fmt::format("no node '{}' has contacted this ring; start it, or give its line in 'seeds', "
-                    "host:port:rack:datacenter:token",
+        fmt::format("the ring knows no new node '{}'; start it, or give its whole line in 'seeds', "
+                    "host:port:rack:datacenter:token, as 'kvferry ring init' prints it",
                     given));
   }
   if (found.size() > 1) {

@@ -45,6 +45,14 @@ TEST(NextStep, GivesTheSeedOfAProposedNode) {
               EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:7\n"));
 }
 
+TEST(NextStep, PrefersAWaitingReplacementToRemovingADeadMember) {
+  Report report = with_notice(Notice::Kind::Proposed, "dc1/c/0");
+  report.blocked_by.clear();
+  report.members[2].condition = Condition::Down;
+  EXPECT_THAT(next_step_text(report, "host:1"),
+              EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:0\n"));
+}
+
 TEST(NextStep, AnotherHostsNameStaysOneWordInAShell) {
   EXPECT_THAT(next_step_text(with_notice(Notice::Kind::Proposed, "dc1/$(id)'/7"), "host:1"),
               EndsWith(" '10.0.4.2:8101:$(id)'\\'':dc1:7'\n"));
