@@ -53,6 +53,15 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   }
 }
 
+void warn_of_slow_disk(Shared& shared, base::SteadyTime now) {
+  const base::Millis slow = shared.disk.slow_time(now);
+  if (slow.count() != 0 && shared.disk.claim_warning(now)) {
+    shared.log.write(base::LogLevel::Warning, "durable",
+                     "the disk is slow, so writes wait; check its load and its health",
+                     {{"path", shared.options.path}, {"commit_ms", std::to_string(slow.count())}});
+  }
+}
+
 Committer::Committer(const Directory& directory, Shared& shared)
     : directory_(directory), shared_(shared), thread_([this] { run(); }) {}
 
@@ -93,7 +102,11 @@ void Committer::run() {
   for (;;) {
     {
       std::unique_lock lock(mutex_);
-      wakes_.wait(lock, [this] { return has_commit_ || should_stop_; });
+      if (!wakes_.wait_for(lock, kHungCommitTime, [this] { return has_commit_ || should_stop_; })) {
+        lock.unlock();
+        warn_of_slow_disk(shared_, std::chrono::steady_clock::now());
+        continue;
+      }
       if (!std::exchange(has_commit_, false)) {
         return;
       }

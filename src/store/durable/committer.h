@@ -40,6 +40,9 @@ struct Commit {
 /// Writes `commit` on the calling thread, and updates the figures.
 void write_commit(Commit& commit, const Directory& directory, Shared& shared);
 
+/// The executor and the committer both call this regularly, because a hung disk can hold either.
+void warn_of_slow_disk(Shared& shared, base::SteadyTime now);
+
 class Committer {
  public:
   /// Both arguments must outlive the committer.

@@ -16,6 +16,7 @@ inline constexpr base::Millis kSlowCommitTime{500};
 inline constexpr base::Millis kHungCommitTime{3'000};
 /// An idle store counts as slow for this long after its last slow commit.
 inline constexpr base::Millis kSlowDiskMemory{10'000};
+inline constexpr base::Seconds kSlowDiskWarningInterval{60};
 
 class DiskWatch {
  public:
@@ -35,10 +36,17 @@ class DiskWatch {
     return now < slow_until_.load() ? last_time_.load() : base::Millis(0);
   }
 
+  /// Returns true to one caller in each kSlowDiskWarningInterval.
+  bool claim_warning(base::SteadyTime now) noexcept {
+    base::SteadyTime due = next_warning_;
+    return now >= due && next_warning_.compare_exchange_strong(due, now + kSlowDiskWarningInterval);
+  }
+
  private:
   std::atomic<base::SteadyTime> began_{};  // It is zero between commits.
   std::atomic<base::Millis> last_time_{};
   std::atomic<base::SteadyTime> slow_until_{};
+  std::atomic<base::SteadyTime> next_warning_{};
 };
 
 }  // namespace kvferry::durable

@@ -37,7 +37,6 @@ constexpr base::Millis kSweepInterval{100};
 constexpr std::size_t kSweepKeys = 256;
 /// This is also the interval of Fsync::EverySecond.
 constexpr base::Seconds kHouseKeepingInterval{1};
-constexpr base::Seconds kSlowDiskWarningInterval{60};
 /// Opening an engine delays reads, so a failed attempt is repeated less often than the probe.
 constexpr base::Seconds kReopenInterval{5};
 
@@ -325,14 +324,7 @@ void Executor::keep_house(base::SteadyTime now) {
   may_purge_ = true;
   needs_fsync_ =
       needs_fsync_ || (has_unsynced_commits_ && workspace_.policy().fsync != Fsync::Never);
-  if (const base::Millis slow = shared_.disk.slow_time(now);
-      slow.count() != 0 && now >= next_slow_disk_warning_) {
-    next_slow_disk_warning_ = now + kSlowDiskWarningInterval;
-    shared_.log.write(
-        base::LogLevel::Warning, "durable",
-        "the disk is slow, so writes wait; check its load and its health",
-        {{"path", shared_.options.path}, {"commit_ms", std::to_string(slow.count())}});
-  }
+  warn_of_slow_disk(shared_, now);
   workspace_.trim();
   if (shared_.should_remove_set_aside.exchange(false)) {
     Directory::remove_set_aside(std::exchange(shared_.set_aside_path, {}));

@@ -106,7 +106,6 @@ class Executor {
   base::SteadyTime next_sweep_{};
   base::SteadyTime next_house_keeping_{};
   base::SteadyTime next_resume_{};
-  base::SteadyTime next_slow_disk_warning_{};
   base::LogThrottle read_error_throttle_;
 
   // These count since the last publish_counts(), or hold what it has published.
