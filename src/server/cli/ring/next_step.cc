@@ -181,7 +181,9 @@ class StepFinder {
         hosts.emplace_back(member.address.empty() ? member.name : host_in(member.address));
       }
     }
-    if (down.empty() || report_.condition == Condition::Starting) {
+    // Mending a store loses nothing, so it comes before any step that gives up a member.
+    if (down.empty() || report_.condition == Condition::Starting ||
+        std::ranges::count(report_.members, Condition::StoreDown, &MemberReport::condition) != 0) {
       return std::nullopt;
     }
     const std::string start =

@@ -32,6 +32,20 @@ base::Error ambiguous_node(std::string_view given, const FittingNodes& found) {
           fmt::format("'{}' fits several nodes; give one of {}", given, seeds)};
 }
 
+base::Result<std::string> only_seed(std::string_view given, const FittingNodes& found) {
+  if (found.empty()) {
+    return base::Error(
+        base::ErrorCode::NotFound,
+        fmt::format("the ring knows no new node '{}'; start it, or give its whole line in 'seeds', "
+                    "host:port:rack:datacenter:token, as 'kvferry ring init' prints it",
+                    given));
+  }
+  if (found.size() > 1) {
+    return ambiguous_node(given, found);
+  }
+  return found.begin()->first;
+}
+
 FittingNodes find_members(std::string_view given, const convergence::Report& report) {
   FittingNodes found;
   for (const convergence::MemberReport& member : report.members) {
@@ -66,17 +80,26 @@ base::Result<std::string> find_added_node(std::string_view given,
   if (found.empty()) {
     found = find_members(given, report);
   }
-  if (found.empty()) {
-    return base::Error(
-        base::ErrorCode::NotFound,
-        fmt::format("the ring knows no new node '{}'; start it, or give its whole line in 'seeds', "
-                    "host:port:rack:datacenter:token, as 'kvferry ring init' prints it",
-                    given));
+  return only_seed(given, found);
+}
+
+base::Result<std::string> find_moved_node(std::string_view given,
+                                          const convergence::Report& report) {
+  using convergence::Condition;
+  const std::string host(given.substr(0, given.find(':', given.rfind(']') + 1)));
+  FittingNodes found;
+  for (const Condition wanted : {Condition::Down, Condition::Left}) {
+    for (const convergence::MemberReport& member : report.members) {
+      if (member.condition == wanted && !member.address.empty()) {
+        add_if_meant(given, member.name,
+                     host + member.address.substr(host_in(member.address).size()), found);
+      }
+    }
+    if (!found.empty()) {
+      break;
+    }
   }
-  if (found.size() > 1) {
-    return ambiguous_node(given, found);
-  }
-  return found.begin()->first;
+  return only_seed(given, found);
 }
 
 base::Result<std::string> find_removed_node(std::string_view given,

@@ -20,6 +20,10 @@ std::string seed_of(std::string_view name, std::string_view address);
 /// error has the code NotFound if no new node fits, which may change once that node has started.
 base::Result<std::string> find_added_node(std::string_view given,
                                           const convergence::Report& report);
+/// Takes `given` for the new host of a member that is down or has left. A node that has such a
+/// member's store or name does not announce itself as new. The ring checks who answers there.
+base::Result<std::string> find_moved_node(std::string_view given,
+                                          const convergence::Report& report);
 base::Result<std::string> find_removed_node(std::string_view given,
                                             const convergence::Report& report);
 

@@ -108,7 +108,7 @@ base::Result<void> read_node_operands(const RingVerb& verb, bool is_forced,
   }
   const std::string_view node = operands.back();
   // Only a whole seed has a token, and the other spellings need the node's report.
-  if (verb.kind == OperatorCommand::Kind::Add &&
+  if (request.command && verb.kind == OperatorCommand::Kind::Add &&
       std::ranges::count(node.substr(node.rfind(']') + 1), ':') > 3) {
     const base::Result<ring::Seed> seed = ring::parse_seed(node);
     if (!seed) {
@@ -171,6 +171,9 @@ class NodeSession {
       const auto status = client_.status();
       report = status ? status->report.value_or(report) : report;
       line = find_added_node(command.node, report);
+    }
+    if (!line && line.error().code() == base::ErrorCode::NotFound) {
+      line = find_moved_node(command.node, report);
     }
     const auto seed = line ? ring::parse_seed(*line) : base::Result<ring::Seed>(line.error());
     if (!seed) {

@@ -79,6 +79,18 @@ TEST(NodeNames, EverySpellingFindsTheNode) {
   }
 }
 
+TEST(NodeNames, AnUnannouncedHostTakesThePlaceOfTheOneMemberThatIsDownOrHasLeft) {
+  Report report = serving_ring();
+  EXPECT_FALSE(find_moved_node("10.0.9.2", report));
+  report.members[1].condition = Condition::Left;
+  EXPECT_EQ(*find_moved_node("10.0.9.2", report), "10.0.9.2:8101:b:dc1:0");
+  report.members[2].condition = Condition::Down;
+  EXPECT_EQ(*find_moved_node("10.0.9.2", report), "10.0.9.2:8101:c:dc1:0");
+  report.members[1].condition = Condition::Down;
+  EXPECT_FALSE(find_moved_node("10.0.9.2", report));
+  EXPECT_EQ(*find_moved_node("[fd00::9]:b:dc1", report), "[fd00::9]:8101:b:dc1:0");
+}
+
 TEST(NodeNames, AHostWithTwoNodesNeedsItsPort) {
   Report report = serving_ring();
   report.members[1].address = "10.0.1.2:9101";
