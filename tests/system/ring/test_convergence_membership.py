@@ -55,6 +55,23 @@ def test_a_node_joins_and_leaves_under_load(tmp_path, racks):
             ring.wait_serving()
 
 
+def test_no_read_misses_while_a_ring_shrinks_back_to_the_node_that_began_it(tmp_path, monkeypatch):
+    """The first node must take the keys from the leaving one, although it once recovered them all without a source."""
+    monkeypatch.setattr("support.converging_ring.READ_PAUSE_SECONDS", 0)
+    with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 2}, played=[1], **GOSSIP) as ring:
+        first, second = ring.wait_serving().nodes
+        ring.start(second)
+        ring.wait_serving()
+        ring.wait(lambda: ring.report(first)["handover"]["runs"], "the first node has handed half of the keys over")
+        values = ring.fill(second, KEY_COUNT)
+        moving = {key: values[key] for key in ring.contents(second)}
+        with contextlib.ExitStack() as readers:
+            for _ in range(4):
+                readers.enter_context(Reader(ring, first, moving, "DC_QUORUM"))
+            assert ring.post(second, "leave")[0] == 200
+            ring.wait_state(second, "left", seen_by=ring.nodes)
+
+
 def test_a_node_at_another_address_replaces_a_dead_one(tmp_path):
     with ConvergingRing(tmp_path, engine_in_turn(0), {"dc/a": 1, "dc/b": 1, "dc/c": 2}, played=[3], **GOSSIP) as ring:
         first, second, dead, replacement = ring.wait_serving().nodes

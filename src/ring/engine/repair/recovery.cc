@@ -263,6 +263,9 @@ void Recovery::finish(const RunPtr& run) {
   }
   state.complete.add(plan.places);
   run_.reset();
+  // The ring can regain this layout when a later member leaves. That member then has the keys, and
+  // this plan does not know it.
+  last_run_.reset();
   retry_.reset();
   ++runs_;
   node_.log(run->is_forced ? base::LogLevel::Warning : base::LogLevel::Notice,
