@@ -39,12 +39,12 @@ Sandbox::Sandbox() : random(std::random_device()()) {
 }
 
 Sandbox::~Sandbox() {
-  running_sandbox() = this;  // cjson's finalizers free their blocks.
+  running_sandbox() = this;  // cjson's finalizers call resize_block().
   limit_bytes_ = SIZE_MAX;
   lua_sethook(lua_, nullptr, 0, 0);
   lua_close(std::exchange(lua_, nullptr));
-  while (!outer_blocks_.empty()) {
-    resize_block(outer_blocks_.begin()->first, 0);
+  for (const auto& [block, bytes] : outer_blocks_) {
+    std::free(block);  // NOLINT(cppcoreguidelines-no-malloc,cppcoreguidelines-owning-memory)
   }
   running_sandbox() = nullptr;
 }
@@ -159,6 +159,11 @@ void* Sandbox::allocate(void* self, void* block, std::size_t old_bytes, std::siz
 }
 
 void* Sandbox::resize_block(void* block, std::size_t bytes) {
+  // A stop can leave cjson with an uninitialized pointer, which its finalizer would free. The
+  // destructor therefore frees the blocks itself.
+  if (lua_ == nullptr && bytes == 0) {
+    return nullptr;
+  }
   if (!may_grow(block == nullptr ? 0 : outer_blocks_.at(block), bytes)) {
     stop(Ending::OutOfMemory);
   }
