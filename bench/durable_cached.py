@@ -40,8 +40,8 @@ class Sample(NamedTuple):
 
 
 FILL = Load("set", 50, 16, 6 * KEYS)
-LOADS = [Load("set", 1, 1, 3000), Load("set", 50, 1, 20_000), Load("set", 50, 16, 150_000), Load("get", 50, 1, 30_000),
-         Load("get", 50, 16, 300_000)]
+LOADS = [Load("set", 1, 1, 3000), Load("set", 50, 1, 20_000), Load("incr", 50, 1, 20_000), Load("set", 50, 16, 150_000),
+         Load("get", 50, 1, 30_000), Load("get", 50, 16, 300_000)]
 
 
 def apply(load: Load, port: int, server: Any) -> Sample:
