@@ -24,6 +24,7 @@ TWO_RANGES = (*THREE_HOSTS, "a:dc1")
 TWO_DATACENTERS = (*THREE_HOSTS, "a:dc2")
 FSYNC_MS = 100
 MESSAGE_SECONDS = 0.25
+UNATTENDED_SECONDS = 1  # A flush goes on for this long without its client.
 MANY_KEYS = 3000  # Several pages.
 VOLUME_BYTES = 16 << 20
 
@@ -114,6 +115,26 @@ def test_a_flush_that_only_its_coordinator_has_begun_erases_no_later_write(tmp_p
         ring.start(coordinator)
         check_outcome(ring, reply, old, {}, later)
         assert ring.read(coordinator, old) == before
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_a_flush_outlasts_its_clients_connection_only_briefly(tmp_path, store):
+    with TrialRing(tmp_path, engine_in_turn(len(store)), store) as ring:
+        ring.write(ring.start_all().leader(), numbered("old", 20))
+        with ring.client(ring.leader_first()[1]) as client:
+            client.send(request("FLUSHALL"))
+        ring.wait(lambda: ring.insist(ring.leader(), "DBSIZE") == 0, "the flush has run")
+
+        leader, coordinator, follower = ring.wait_healthy().leader_first()
+        old = ring.write(leader, numbered("old", 20))
+        with frozen(ring, follower):
+            with ring.client(coordinator) as client:
+                client.send(request("FLUSHALL"))
+                time.sleep(MESSAGE_SECONDS)
+            time.sleep(UNATTENDED_SECONDS)
+            later = ring.write(leader, numbered("later", 20))
+        time.sleep(MESSAGE_SECONDS)
+        check_outcome(ring, None, old, {}, later)
 
 
 def flush_with_fault(ring, fault, victim_role: str, fsyncs: float):

@@ -22,6 +22,9 @@ namespace {
 
 /// The second submission of a flush finds the leader waiting for it, unless the leader has changed.
 constexpr unsigned kFlushSubmissionsMax = 8;
+/// A client may send a flush and leave, so its flush goes on for this long. A node that loses its
+/// majority waits longer than this before it closes its clients' connections.
+constexpr base::Millis kUnattendedFlushTimeMax{1'000};
 
 class RingFlush final : public ClientRequest {
  public:
@@ -29,7 +32,8 @@ class RingFlush final : public ClientRequest {
             OperationHandler done)
       : ClientRequest(node, ring::Consistency::DcEachSafeQuorum, std::move(done)),
         parts_(collaborators),
-        operation_(std::move(operation)) {}
+        operation_(std::move(operation)),
+        received_at_(node.environment.now()) {}
 
  private:
   void attempt() override {
@@ -132,6 +136,12 @@ class RingFlush final : public ClientRequest {
   /// The log takes a FLUSHDB only at the position from before the last check, so the leader's store
   /// has been checked with all the entries that precede the flush.
   void submit() {
+    // A client that has given up may be writing again, and the flush would erase those keys.
+    if (node_.environment.now() - received_at_ >= kUnattendedFlushTimeMax && operation_.has_left &&
+        operation_.has_left()) {
+      answer(Outcome::NotExecuted, "the client has disconnected");
+      return;
+    }
     parts_.dispatcher.submit({.updates = 1, .is_flush = true, .flush_condition = checked_position_},
                              [this, self = shared_from_this()](const BatchResult& results) {
                                OperationResult result = std::move(unpack_results(results).front());
@@ -211,6 +221,7 @@ class RingFlush final : public ClientRequest {
 
   const FlushCollaborators parts_;
   Operation operation_;
+  const base::SteadyTime received_at_;
   std::vector<NodeId> members_;
   std::set<std::uint32_t> databases_;  // As in FlushCheck.
   bool is_complete_ = false;           // All members are up, and have answered each check.
