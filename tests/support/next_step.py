@@ -7,27 +7,27 @@ from support.converging_ring import PATIENCE_SECONDS
 from support.kvferry import run
 
 
-def next_step(console: str) -> tuple:
-    """Returns the advice and its commands, or (None, []) if the ring is healthy."""
+def next_steps(console: str) -> list:
+    """Returns each advice with its commands. A healthy ring has none, and one with a member down has two."""
     done = run("ring", "status", console, seconds=PATIENCE_SECONDS)
-    found = re.search(r"(?m)^next: (.*)\n((?:  .*\n)*)\Z", done.stdout)
+    found = re.search(r"(?ms)^next: (.*)", done.stdout)
     assert bool(found) == (done.returncode == 1), done.stdout + done.stderr
-    return (found[1], [line.strip() for line in found[2].splitlines()]) if found else (None, [])
+    steps = re.findall(r"(.+)\n((?:  .*\n)*)", found[1] if found else "")
+    return [(advice, [line.strip() for line in commands.splitlines()]) for advice, commands in steps]
 
 
 def wait_step(ring, console: str, words: str) -> list:
-    """Waits until the advice or one of its commands has `words`, and returns the commands."""
+    """Waits until an advice or one of its commands has `words`, and returns that advice's commands."""
     steps = []
 
-    def has_words() -> bool:
-        steps.append(next_step(console))
-        return any(words in text for text in [steps[-1][0] or "", *steps[-1][1]])
+    def find_step():
+        steps[:] = next_steps(console)
+        return [commands for advice, commands in steps if any(words in text for text in [advice, *commands])]
 
     try:
-        ring.wait(has_words, "status advises: " + words)
+        return ring.wait(find_step, "status advises: " + words)[0]
     except AssertionError as failure:
-        raise AssertionError("%s\nlast advice: %s" % (failure, steps[-1:])) from None
-    return steps[-1][1]
+        raise AssertionError("%s\nlast advice: %s" % (failure, steps)) from None
 
 
 def type_commands(commands: list) -> str:

@@ -9,7 +9,7 @@ import pytest
 
 from support.converging_ring import PATIENCE_SECONDS, name_of
 from support.kvferry import run
-from support.next_step import next_step, type_commands, wait_step
+from support.next_step import next_steps, type_commands, wait_step
 from support.ring import engine_in_turn
 from support.trial_ring import CONSOLE_PORT, THREE_HOSTS, TrialRing, numbered
 
@@ -26,7 +26,7 @@ def ring_command(node, verb: str, *words):
 
 
 def wait_success(ring, *nodes):
-    ring.wait(lambda: all(next_step(console(node))[0] is None for node in nodes), "status succeeds")
+    ring.wait(lambda: not any(next_steps(console(node)) for node in nodes), "status succeeds")
     for node in nodes:
         assert ring.read(node, ORDERS) == ORDERS
 
@@ -46,7 +46,7 @@ def test_a_member_that_is_down_is_started_or_removed(start):
     ring = start()
     first, second, lost = ring.nodes
     ring.crash(lost)
-    wait_step(ring, console(first), "start the node on " + lost.peer_host)
+    assert wait_step(ring, console(first), "start the node on " + lost.peer_host) == ["systemctl start kvferry"]
     shutil.rmtree(lost.data)
     ring.start(lost)
     wait_success(ring, *ring.nodes)
@@ -89,7 +89,7 @@ def test_a_recovery_that_needs_a_dead_member_is_forced(start):
 
     checked = ring_command(emptied, "force", "--check")
     assert checked.returncode == 0 and "discards the writes that are only on " + name_of(lost) in checked.stdout
-    assert next_step(console(emptied))[1] == commands, "--check changes nothing"
+    assert next_steps(console(emptied))[-1][1] == commands, "--check changes nothing"
     assert type_commands(commands).startswith(checked.stdout)
     type_commands(wait_step(ring, console(intact), "ring remove"))
     wait_success(ring, intact, emptied)

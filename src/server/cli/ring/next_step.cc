@@ -21,6 +21,8 @@ using ForceAction = convergence::ForceReport::Action;
 struct NextStep {
   std::string advice{};
   std::vector<std::string> commands{};
+  /// Starting these hosts' nodes loses nothing, so the advice holds only if they cannot return.
+  std::vector<std::string> down_hosts{};
 };
 
 /// The names come from other hosts, and the operator pastes them into a shell.
@@ -97,8 +99,8 @@ class StepFinder {
     }
     if (report_.condition == Condition::Foreign) {
       return NextStep{
-          "a majority goes on without this node. To keep that history, and refill this node, run "
-          "this on a node that serves",
+          "a majority goes on without this node. To keep that history, copy the files of this "
+          "node's store, which will be emptied, and run this on a node that serves",
           {"kvferry ring force"}};
     }
     return force(
@@ -157,8 +159,7 @@ class StepFinder {
     }
     return NextStep{
         "bring the unreachable datacenters back. If they are lost, make sure that their nodes have "
-        "stopped, and give up "
-        "the writes that only they have",
+        "stopped, and give up the writes that only they have",
         {command("failover --force", own)}};
   }
 
@@ -186,18 +187,21 @@ class StepFinder {
         std::ranges::count(report_.members, Condition::StoreDown, &MemberReport::condition) != 0) {
       return std::nullopt;
     }
-    const std::string start =
-        fmt::format("start the node on {}. If {} gone for good", fmt::join(hosts, " and "),
-                    down.size() == 1 ? "it is" : "they are");
+    NextStep step = go_on_without(down);
+    step.down_hosts = std::move(hosts);
+    return step;
+  }
+
+  NextStep go_on_without(const std::vector<std::string>& down) const {
     const bool is_held_up = !report_.blocked_by.empty() && !report_.is_block_passing;
     if (is_held_up && (report_.force.action == ForceAction::EndRecovery ||
                        report_.force.action == ForceAction::StartRing)) {
-      return force(start + ", go on without that data");
+      return force("go on without that data");
     }
     if (const std::vector<std::string> lost = lost_voters(); !lost.empty()) {
-      NextStep step{start +
-                    ", make sure of that, save this replica with 'kvferry ring backup --force "
-                    "FILE', and give up the writes that only the lost nodes have"};
+      NextStep step{
+          "make sure of that, save this replica with 'kvferry ring backup --force FILE', and give "
+          "up the writes that only the lost nodes have"};
       for (const std::string& name : lost) {
         step.commands.push_back(command("remove --force", name));
       }
@@ -206,20 +210,19 @@ class StepFinder {
     const auto waiting =
         std::ranges::find(report_.members, Condition::Recovering, &MemberReport::condition);
     if (is_held_up && waiting != report_.members.end() && !waiting->is_self) {
-      return NextStep{fmt::format("{}, run this on {}", start, host_in(waiting->address)),
+      return NextStep{fmt::format("run this on {}", host_in(waiting->address)),
                       {"kvferry ring status"}};
     }
     for (const Notice& notice : report_.notices) {
       if (notice.kind == Notice::Kind::Proposed && std::ranges::count(down, notice.node) != 0) {
-        return NextStep{
-            fmt::format("{}, let {} replace {}", start, host_in(notice.address), notice.node),
-            {command("add", seed_of(notice.node, notice.address))}};
+        return NextStep{fmt::format("let {} replace {}", host_in(notice.address), notice.node),
+                        {command("add", seed_of(notice.node, notice.address))}};
       }
     }
-    return NextStep{start +
-                        ", start a replacement with the files of 'kvferry ring init --from', and "
-                        "look again. Only if you want one replica fewer, take the node out",
-                    {command("remove", down.front())}};
+    return NextStep{
+        "start a replacement with the files of 'kvferry ring init --from', and look again. "
+        "If you want one replica fewer instead, take the node out",
+        {command("remove", down.front())}};
   }
 
   std::optional<NextStep> ask_member() const {
@@ -245,8 +248,15 @@ class StepFinder {
 
 std::string next_step_text(const Report& report, std::string_view console) {
   const NextStep step = StepFinder(report, console).find();
-  std::string text = fmt::format("next: {}{}\n", base::terminal_safe(step.advice),
-                                 step.commands.empty() ? '.' : ':');
+  std::string text = "next: ";
+  if (!step.down_hosts.empty()) {
+    text +=
+        fmt::format("start the node on {}:\n  systemctl start kvferry\nOnly if {} gone for good, ",
+                    base::terminal_safe(fmt::to_string(fmt::join(step.down_hosts, " and "))),
+                    step.down_hosts.size() == 1 ? "it is" : "they are");
+  }
+  text +=
+      fmt::format("{}{}\n", base::terminal_safe(step.advice), step.commands.empty() ? '.' : ':');
   for (const std::string& command : step.commands) {
     text += fmt::format("  {}\n", base::terminal_safe(command));
   }

@@ -12,6 +12,7 @@ using convergence::Condition;
 using convergence::Notice;
 using convergence::Report;
 using testing::EndsWith;
+using testing::StartsWith;
 
 Report serving_ring() {
   return {.name = "dc1/a/0",
@@ -43,6 +44,15 @@ TEST(NextStep, SaysWaitOnlyIfTheObstacleEndsByItself) {
 TEST(NextStep, GivesTheSeedOfAProposedNode) {
   EXPECT_THAT(next_step_text(with_notice(Notice::Kind::Proposed, "dc1/c/7"), "host:1"),
               EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:7\n"));
+}
+
+TEST(NextStep, StartsAMemberBeforeItOffersToGiveItUp) {
+  Report report = serving_ring();
+  report.members[1].condition = Condition::Down;
+  const std::string text = next_step_text(report, "host:1");
+  EXPECT_THAT(text, StartsWith("next: start the node on 10.0.2.2:\n  systemctl start kvferry\n"
+                               "Only if it is gone for good, "));
+  EXPECT_THAT(text, EndsWith("\n  kvferry ring remove host:1 dc1/b/0\n"));
 }
 
 TEST(NextStep, PrefersAWaitingReplacementToRemovingADeadMember) {
