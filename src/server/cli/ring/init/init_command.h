@@ -12,7 +12,7 @@ namespace kvferry::cli {
 inline constexpr std::string_view kRingInitUsage =
     "usage: kvferry ring init [OPTION]... HOST[:PORT]:RACK:DATACENTER...\n"
     "Writes a directory of checked files for each host. Each rack holds one replica of every key.\n"
-    "PORT is for the other nodes (8101), and clients use the next two.\n"
+    "PORT is for the other nodes (8101), and clients use the next three.\n"
     "  --out DIR      where to write; it must be empty or new (ring)\n"
     "  --store KIND   durable (the default), memory, redis[:PORT] or memcached[:PORT]\n"
     "  --tls          makes an authority and certificates for TLS between the nodes\n"
