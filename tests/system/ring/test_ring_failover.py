@@ -79,7 +79,7 @@ def test_the_old_datacenter_is_fenced_when_it_returns_with_its_old_files(tmp_pat
         refused = ring.command(west[0], "failover", "west")
         assert refused.returncode == 1 and "--force" in refused.stderr
         warning = "".join(ring.fail_over(west[0], "west", "--force").splitlines(keepends=True)[:3])
-        assert warning.startswith("warning") and warning in MANUAL
+        assert warning.startswith("warning") and warning.replace("east", "dc1") in MANUAL
         assert [ask(ring, node, "INCR", "n") for node in west] == [4, 5, 6]
 
         for node in west:
