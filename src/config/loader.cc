@@ -7,6 +7,7 @@
 #include <set>
 #include <strings.h>
 #include <system_error>
+#include <tuple>
 
 #include "config/access_reader.h"
 #include "config/advice/key_advice.h"
@@ -113,6 +114,7 @@ class Loading {
     }
     loaded.problems = state_.problems.take();
     loaded.rings_built = taken_.spread.rings_built();
+    loaded.references_checked = references_checked_;
     return loaded;
   }
 
@@ -251,13 +253,20 @@ class Loading {
       }
     }
     std::set<std::string_view> referenced;
+    // A check looks at all routes, so repeating it for each of them would take minutes.
+    std::set<std::tuple<std::string_view, PoolUse, bool>> fitting;
     for (LoadState::PoolReference& reference : state_.pool_references) {
       referenced.insert(reference.name);
+      const std::tuple use(std::string_view(reference.name), reference.use, reference.is_redis);
+      if (state_.problems.is_full() || fitting.contains(use)) {
+        continue;
+      }
+      ++references_checked_;
       const auto pool = pools.find(reference.name);
       if (pool == pools.end()) {
         fail_reference(reference, pools);
-      } else {
-        check_fit(reference, *pool->second);
+      } else if (check_fit(reference, *pool->second)) {
+        fitting.insert(use);
       }
     }
     for (LoadState::PoolReference& lonely : state_.pools_without_listener) {
@@ -287,8 +296,9 @@ class Loading {
     return std::ranges::count(state_.pool_references, pool.name, &LoadState::PoolReference::name);
   }
 
-  /// Reports an error if `pool` does not suit the use that `reference` makes of it.
-  void check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
+  /// Returns whether `pool` suits the use that `reference` makes of it, and reports an error if
+  /// not.
+  bool check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
     Problem& problem = reference.problem;
     const bool is_gutter = reference.use == PoolUse::Gutter;
     const bool is_store = reference.use == PoolUse::Store;
@@ -339,10 +349,11 @@ class Loading {
           is_gutter ? "name another pool, or one with protocol: store"
                     : fmt::format("write protocol: {} in the entry, or name another pool", spoken);
     } else {
-      return;
+      return true;
     }
     problem.code = "E-range";
     state_.problems.add(std::move(problem));
+    return false;
   }
 
   void fail_reference(LoadState::PoolReference& reference,
@@ -373,6 +384,7 @@ class Loading {
   LoadState state_;
   TakenNames taken_;
   Model model_;
+  std::size_t references_checked_ = 0;
   bool has_ring_ = false;
 };
 

@@ -18,9 +18,10 @@ namespace kvferry::config {
 
 struct Loaded {
   std::optional<Model> model;
-  std::vector<Problem> problems;   // Errors, warnings and notices, in the order of the files.
-  std::vector<std::string> files;  // The files that were read, with directories expanded.
-  std::size_t rings_built = 0;     // Ketama rings that were built to check how keys spread.
+  std::vector<Problem> problems;       // Errors, warnings and notices, in the order of the files.
+  std::vector<std::string> files;      // The files that were read, with directories expanded.
+  std::size_t rings_built = 0;         // Ketama rings that were built to check how keys spread.
+  std::size_t references_checked = 0;  // Uses of pools that were compared with all routes.
 
   /// Returns all problems as text, for logs and terminals.
   std::string text() const;

@@ -182,6 +182,7 @@ TEST(RouteReader, TheNumberOfRoutesIsLimited) {
   const Loaded loaded = load_routes(wide);
   EXPECT_FALSE(loaded.model);
   EXPECT_NE(loaded.text().find("may have up to 49999 routes"), std::string::npos) << loaded.text();
+  EXPECT_LE(loaded.references_checked, 3U) << "each of the three pools is checked at most once";
 }
 
 TEST(RouteReader, EveryKindHasAWord) {
