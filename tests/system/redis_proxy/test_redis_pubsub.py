@@ -276,8 +276,7 @@ def test_who_subscribes_while_a_server_is_away_is_told(kvferry, redis_server, re
     client = redis_wire(port)
     server.freeze()
     assert client.command("SUBSCRIBE", "a", "b").startswith(b"-TIMEOUT kvferry: no answer within 500 ms")
-    server.thaw()
-    server.kill()
+    server.kill()  # It stays frozen, because a late confirmation would let the next SUBSCRIBE succeed.
     wait_for(lambda: client.command("SUBSCRIBE", "a", "b").startswith(b"-UNAVAIL kvferry: "), 5, "the loss is noticed")
     client.expect_in_step()
 
