@@ -10,7 +10,7 @@ from support.kvferry import run
 def next_steps(console: str) -> list:
     """Returns each advice with its commands. A healthy ring has none, and one with a member down has two."""
     done = run("ring", "status", console, seconds=PATIENCE_SECONDS)
-    found = re.search(r"(?ms)^next: (.*)", done.stdout)
+    found = re.search(r"(?m)^next: (.*\n(?:  .*\n)*(?:Only if .*\n(?:  .*\n)+)?)\Z", done.stdout)
     assert bool(found) == (done.returncode == 1), done.stdout + done.stderr
     steps = re.findall(r"(.+)\n((?:  .*\n)*)", found[1] if found else "")
     return [(advice, [line.strip() for line in commands.splitlines()]) for advice, commands in steps]

@@ -146,6 +146,7 @@ def test_the_ordering_datacenter_is_lost(start):
     east, west = ring.nodes
     ring.crash(east)
     commands = wait_step(ring, console(west), "failover")
+    assert next_steps(console(west))[0][1] == ["systemctl start kvferry"]
     assert commands == ["kvferry ring failover --force %s west" % console(west)]
     type_commands(commands)
     type_commands(wait_step(ring, console(west), "ring remove"))

@@ -151,16 +151,28 @@ class StepFinder {
     return {};
   }
 
+  std::vector<std::string> down_hosts() const {
+    std::vector<std::string> hosts;
+    for (const MemberReport& member : report_.members) {
+      if (member.condition == Condition::Down) {
+        hosts.emplace_back(member.address.empty() ? member.name : host_in(member.address));
+      }
+    }
+    return hosts;
+  }
+
   std::optional<NextStep> fail_over() const {
     const std::string own = datacenter_of(report_.name);
     const std::vector<std::string> lost = lost_voters();
-    if (!report_.ordering.is_fenced && (lost.empty() || datacenter_of(lost.front()) == own)) {
+    const bool has_lost_ordering = !lost.empty() && datacenter_of(lost.front()) != own;
+    if (down_hosts().empty() || !(report_.ordering.is_fenced || has_lost_ordering)) {
       return std::nullopt;
     }
     return NextStep{
-        "bring the unreachable datacenters back. If they are lost, make sure that their nodes have "
-        "stopped, and give up the writes that only they have",
-        {command("failover --force", own)}};
+        "make sure that all nodes of the unreachable datacenters have stopped, and give up the "
+        "writes that only they have",
+        {command("failover --force", own)},
+        down_hosts()};
   }
 
   std::optional<NextStep> end_doubt() const {
@@ -175,11 +187,9 @@ class StepFinder {
 
   std::optional<NextStep> bring_back_members() const {
     std::vector<std::string> down;
-    std::vector<std::string> hosts;
     for (const MemberReport& member : report_.members) {
       if (member.condition == Condition::Down) {
         down.push_back(member.name);
-        hosts.emplace_back(member.address.empty() ? member.name : host_in(member.address));
       }
     }
     // Mending a store loses nothing, so it comes before any step that gives up a member.
@@ -188,7 +198,7 @@ class StepFinder {
       return std::nullopt;
     }
     NextStep step = go_on_without(down);
-    step.down_hosts = std::move(hosts);
+    step.down_hosts = down_hosts();
     return step;
   }
 

@@ -55,6 +55,17 @@ TEST(NextStep, StartsAMemberBeforeItOffersToGiveItUp) {
   EXPECT_THAT(text, EndsWith("\n  kvferry ring remove host:1 dc1/b/0\n"));
 }
 
+TEST(NextStep, OffersAForcedFailoverOnlyAfterStartingTheMembersThatAreDown) {
+  Report report = serving_ring();
+  report.ordering.is_fenced = true;
+  EXPECT_THAT(next_step_text(report, "host:1"), testing::Not(testing::HasSubstr("--force")));
+  report.members[1].condition = report.members[2].condition = Condition::Down;
+  const std::string text = next_step_text(report, "host:1");
+  EXPECT_THAT(text, StartsWith("next: start the node on 10.0.2.2 and [fd00::3]:\n"
+                               "  systemctl start kvferry\nOnly if they are gone for good, "));
+  EXPECT_THAT(text, EndsWith("\n  kvferry ring failover --force host:1 dc1\n"));
+}
+
 TEST(NextStep, PrefersAWaitingReplacementToRemovingADeadMember) {
   Report report = with_notice(Notice::Kind::Proposed, "dc1/c/0");
   report.blocked_by.clear();
