@@ -111,6 +111,13 @@ def test_the_volume_of_a_drill_stays_out_until_the_operator_chooses(tmp_path, ki
         assert name_of(wrong) in advice and "kvferry ring force" in advice
         assert [ring.stored_values(node) for node in ring.nodes] == [{b"paid"}, {b"paid"}, {b"test"}]
 
+        # The runbook stops the node to copy its files before the choice.
+        ring.shut_down(wrong)
+        ring.snapshot("given up", wrong)
+        ring.boot(wrong)
+        ring.wait_advice("has a store with another history")
+        assert ring.stored_values(wrong) == {b"test"}
+
         ring.write(second, b"shipped")
         ring.choose(second)
         ring.wait_healthy()
