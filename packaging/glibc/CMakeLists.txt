@@ -3,6 +3,8 @@ add_library(kvf_glibc_compat OBJECT EXCLUDE_FROM_ALL compat.c)
 target_compile_options(kvf_glibc_compat PRIVATE -Wall -Wextra)
 add_library(kvf_old_glibc INTERFACE)
 target_link_libraries(kvf_old_glibc INTERFACE kvf_glibc_compat $<TARGET_OBJECTS:kvf_glibc_compat>)
+# GNU ld would drop a stub that only the static libstdc++ needs, because that comes later on its command line.
+target_link_options(kvf_old_glibc INTERFACE LINKER:--no-as-needed)
 
 # kvferry_glibc_stub(<name> <soversion> <symbol>@<version>...)
 #
