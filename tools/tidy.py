@@ -93,8 +93,8 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
         return changes.all_files(root)
     base = changes.find_base(root)
     if base is None:
-        print("tidy: the history has no commit to compare with, so every file counts as changed", file=sys.stderr)
-        return changes.all_files(root)
+        print("tidy: the history has no commit to compare with, so nothing is linted; name files, or give --all", file=sys.stderr)
+        return []
     if folder := passed_commits_folder():
         base = changes.latest_of(root, base, {entry.name for entry in folder.iterdir()})
     print(f"tidy: comparing with {base[:12]}", file=sys.stderr)

@@ -244,3 +244,10 @@ def test_headers_that_share_a_precompiled_header_get_only_their_own_includes(rep
     output = capsys.readouterr().out
     assert "missing.h does not compile alone" in output and "inactive.h does not compile alone" in output
     assert "5 headers, 2 failed" in output
+
+
+def test_a_tree_without_history_lints_nothing_and_says_so(repository, capsys):
+    (repository.root / ".git").rename(repository.root.parent / "history")
+    assert repository.tidy("--list") == 0
+    printed = capsys.readouterr()
+    assert printed.out == "" and "nothing is linted" in printed.err
