@@ -13,17 +13,6 @@ if(KVFERRY_TESTS)
   target_compile_definitions(kvf_tests_folder PRIVATE "KVF_TESTS_FOLDER=\"${PROJECT_SOURCE_DIR}/tests\"")
 endif()
 
-# Compiles the sources of <target> in batches, each as one unit. The templates and inline functions that the sources of a
-# module share are then made once a batch, and that is most of the work. tools/check_layers.py sees to it that sources mean the
-# same either way.
-function(kvferry_batched target)
-  if(KVFERRY_BATCH GREATER 1)
-    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE ${KVFERRY_BATCH})
-    # A batch includes its sources, so g++ takes their unnamed namespaces for those of headers.
-    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-  endif()
-endfunction()
-
 set(KVFERRY_TEST_FILTER "*")
 if(KVFERRY_TESTS AND NOT KVFERRY_HAS_ROCKSDB)
   message(STATUS "Leaving out the unit tests that open a durable store, because this build has no RocksDB")
@@ -42,11 +31,6 @@ function(kvferry_discover_tests program prefix)
     PROPERTIES LABELS ${program})
 endfunction()
 
-# These modules start, configure, repair and report on a server, and no data request passes through their code, apart from forwarding
-# calls. A release build compiles them with -O1, which takes two thirds of the time of -O2.
-set(KVFERRY_CONTROL_MODULES takeover topology ring_gossip ring_discovery ring_hints ring_members ring_repair ring_backup
-  config mcrouter admin stats runtime embed cli)
-
 function(kvferry_library module)
   cmake_parse_arguments(arg "" "" "GENERATED;EXCLUDE;DEPS;LIBS;TEST_DEPS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" *.cc)
@@ -61,9 +45,19 @@ function(kvferry_library module)
     list(FILTER tests EXCLUDE REGEX "/tests/unit/${module_path}/${folder}/")
   endforeach()
   set(target kvf_${module})
-  set(deps ${arg_DEPS})
-  list(TRANSFORM deps PREPEND kvf_)
-  if(sources)
+  set(deps "")
+  foreach(dependency IN LISTS arg_DEPS)
+    kvferry_unit_of(${dependency} unit)
+    list(APPEND deps ${unit})
+  endforeach()
+  kvferry_unit_of(${module} unit)
+  if(NOT unit STREQUAL target)
+    target_sources(${unit} PRIVATE ${sources})
+    list(REMOVE_ITEM deps ${unit})
+    target_link_libraries(${unit} PUBLIC ${deps} PRIVATE ${arg_LIBS})
+    add_library(${target} INTERFACE)
+    target_link_libraries(${target} INTERFACE ${unit})
+  elseif(sources)
     add_library(${target} STATIC ${sources})
     target_link_libraries(${target} PUBLIC kvf_flags ${deps} PRIVATE ${arg_LIBS})
     if(module IN_LIST KVFERRY_REQUEST_PATH_MODULES)

@@ -33,18 +33,14 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86
   string(APPEND CMAKE_CXX_FLAGS_RELEASE " -mstringop-strategy=libcall")
 endif()
 
-find_program(KVFERRY_CCACHE ccache)
-if(KVFERRY_CCACHE)
-  # Build folders and clones differ in nothing but paths: let them share results. The sloppiness is what ccache asks for
-  # where headers are precompiled; none of our sources reads the time it is compiled at.
-  set(CMAKE_CXX_COMPILER_LAUNCHER
-    "${CMAKE_COMMAND};-E;env;CCACHE_NOHASHDIR=1;CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}"
-    "CCACHE_SLOPPINESS=pch_defines,time_macros;${KVFERRY_CCACHE}")
-  set(CMAKE_C_COMPILER_LAUNCHER "${CMAKE_CXX_COMPILER_LAUNCHER}")
+set(CMAKE_CXX_COMPILER_LAUNCHER sh "${PROJECT_SOURCE_DIR}/cmake/compile")
+set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
+if(NOT KVFERRY_HAS_MOLD)
+  unset(KVFERRY_HAS_MOLD CACHE)  # It may have been installed meanwhile.
 endif()
 include(CheckLinkerFlag)
 check_linker_flag(CXX -fuse-ld=mold KVFERRY_HAS_MOLD)
-if(KVFERRY_HAS_MOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+if(KVFERRY_MOLD AND KVFERRY_HAS_MOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_link_options(-fuse-ld=mold)
 endif()
 
@@ -66,6 +62,10 @@ if(KVFERRY_SANITIZE)
   # Flow through the whole tree, libraries of tests included, or reports lose their stacks.
   add_compile_options(-fsanitize=${KVFERRY_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${KVFERRY_SANITIZE})
+  if(KVFERRY_SANITIZE MATCHES undefined AND NOT KVFERRY_FUZZ)
+    # These check every use of a pointer, which doubles the time to compile. AddressSanitizer finds most of the same faults.
+    add_compile_options(-fno-sanitize=null,alignment,vptr,pointer-overflow,object-size)
+  endif()
   # With instrumented code, g++'s flow analysis reports faults that do not exist. The dev build keeps these warnings.
   add_compile_options("$<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread;-Wno-restrict>"
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)

@@ -153,11 +153,20 @@ def private_names(text):
                 yield text.count("\n", 0, line.start()) + 1, found[1] or found[2]
 
 
+def joint_units(root):
+    """Maps the folder of each library to its name, or to its line of cmake/KvferryUnits.cmake if it shares a unit."""
+    lines = [line for file in root.glob("cmake/KvferryUnits.cmake") for line in re.findall(r'^  "([a-z_ ]+)"', file.read_text(), re.M)]
+    libraries = {file.parent: found[1] for file in (root / "src").rglob("CMakeLists.txt")
+                 if (found := re.search(r"kvferry_library\((\w+)", file.read_text()))}
+    return {folder: next((line for line in lines if name in line.split()), name) for folder, name in libraries.items()}
+
+
 def check_private_names(root, table):
     """Sources of a module are compiled in batches, where two functions of one name would be overloads of each other."""
-    owners = {}
+    owners, units = {}, joint_units(root)
     for file in sorted((root / "src").rglob("*.cc")):
         module = module_of(file.relative_to(root / "src").as_posix(), table)
+        module = next((units[folder] for folder in file.parents if folder in units), module)
         for number, name in private_names(file.read_text(encoding="utf-8")):
             owner = owners.setdefault((module, name), file)
             if owner != file:

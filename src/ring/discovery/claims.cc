@@ -10,12 +10,13 @@ namespace kvferry::ring {
 
 namespace {
 
-std::string address_of(const Seed& node) {
+std::string claimed_address(const Seed& node) {
   return NodeAddress{.host = node.host, .port = node.port}.to_string();
 }
 
 std::string compose_claim(const Seed& node, Token token) {
-  return fmt::format("{}:{}:{}:{}", address_of(node), node.rack, node.datacenter, token.magnitude);
+  return fmt::format("{}:{}:{}:{}", claimed_address(node), node.rack, node.datacenter,
+                     token.magnitude);
 }
 
 }  // namespace
@@ -84,7 +85,7 @@ std::string Claims::rival() const {
   for (const Token token : self_.tokens) {
     const Seed* const owner = owner_of(token);
     if (owner != nullptr && !is_self(*owner) && revision_of(alive_key(*owner)) != 0) {
-      return address_of(*owner);
+      return claimed_address(*owner);
     }
   }
   return {};
@@ -120,7 +121,7 @@ std::string Claims::token_key(const Seed& node, Token token) const {
 }
 
 std::string Claims::alive_key(const Seed& node) const {
-  return fmt::format("{}alive/{}", prefix_, address_of(node));
+  return fmt::format("{}alive/{}", prefix_, claimed_address(node));
 }
 
 std::optional<Seed> Claims::parse_claim(const etcd::Entry& entry) const {

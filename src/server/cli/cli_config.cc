@@ -11,6 +11,7 @@
 #include "server/cli/backend_flags.h"
 #include "server/cli/command_line.h"
 #include "server/cli/mcrouter_mode.h"
+#include "server/cli/serve.h"
 #include "server/cli/subcommand.h"
 
 namespace kvferry::cli {

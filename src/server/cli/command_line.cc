@@ -16,6 +16,7 @@
 #include "core/admin/nutcracker_stats.h"
 #include "core/base/number_text.h"
 #include "core/base/result.h"
+#include "server/cli/serve.h"
 #include "server/cli/store_flags.h"
 #include "server/stats/version.h"
 

@@ -12,10 +12,11 @@
 #include "config/model.h"
 #include "core/base/log.h"
 #include "server/cli/program_name.h"
-#include "server/cli/serve.h"
 #include "server/runtime/reload/config_source.h"
 
 namespace kvferry::cli {
+
+struct ServeOptions;
 
 inline constexpr std::uint16_t kNutcrackerStatsPort = 22222;
 inline constexpr std::uint16_t kDefaultProxyPort = 22121;

@@ -2,7 +2,8 @@ kvferry_library(embed DEPS base net memcache resp config admin ring_discovery ru
 
 set(public_headers client.h dispatcher.h events.h request.h result.h seed_provider.h server.h)
 list(TRANSFORM public_headers PREPEND "${PROJECT_SOURCE_DIR}/include/kvferry/")
-target_sources(kvf_embed PUBLIC FILE_SET public TYPE HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES ${public_headers})
+kvferry_unit_of(embed unit)
+target_sources(${unit} PUBLIC FILE_SET public TYPE HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES ${public_headers})
 
 # The installed library is one archive of the objects that this module and all earlier ones have compiled.
 get_property(libraries GLOBAL PROPERTY KVFERRY_COMPILED_LIBRARIES)

@@ -1,6 +1,8 @@
 # The command table is made from commands.csv by a small program that runs while we build.
 add_library(kvf_command_table_maker STATIC row_reader.cc table_writer.cc)
 target_link_libraries(kvf_command_table_maker PUBLIC kvf_flags)
+target_compile_options(kvf_command_table_maker PUBLIC -O0)
+kvferry_batched(kvf_command_table_maker)
 add_executable(generate_command_table generate_table.cc)
 target_link_libraries(generate_command_table PRIVATE kvf_command_table_maker)
 set(command_rows "${CMAKE_CURRENT_BINARY_DIR}/command_rows.cc")

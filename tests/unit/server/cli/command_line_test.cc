@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "server/cli/serve.h"
+
 namespace kvferry::cli::command_line_test {
 namespace {
 
