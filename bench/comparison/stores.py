@@ -14,7 +14,7 @@ from comparison.speed import Speed, report, write_csv
 MEMCACHED = "memcached"
 HITS_SOURCES = ("hits_client.cc", "hits/trace.cc")
 TRACES = ("zipf0.7", "zipf0.9", "zipf1.0", "zipf1.1", "zipf0.7-scans", "zipf0.9-scans", "zipf1.0-scans", "zipf1.1-scans", "zipf0.9-loop",
-          "zipf0.9-ttls", "zipf0.9-sizes", "zipf0.9-all")
+          "zipf0.9-ttls", "zipf0.9-sizes", "zipf0.9-all", "recent", "zipf0.9-changes")
 SMALL_ITEM_BYTES = 100  # Less than any item of a fill takes, so that more are written than fit.
 
 

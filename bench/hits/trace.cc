@@ -104,8 +104,13 @@ Access Trace::next() {
     }
     --scan_left_;
     key = scan_key_++;
+  } else if (spec_.recent_age != 0) {
+    const double age = count_ % 3 == 0 ? 0 : -std::log(1 - random_share()) * spec_.recent_age;
+    key = count_ / 3 - static_cast<std::uint64_t>(age);
   } else {
-    key = draw_rank();
+    const std::uint64_t set =
+        spec_.accesses_per_key_set == 0 ? 0 : count_ / spec_.accesses_per_key_set;
+    key = set * spec_.keys + draw_rank();
   }
   Access access = access_of(key);
   access.second = static_cast<std::uint32_t>(count_++ / spec_.accesses_per_second);
@@ -147,6 +152,8 @@ std::vector<TraceSpec> standard_traces(std::uint32_t keys) {
                     .scan_length = kScanLength,
                     .has_ttls = true,
                     .has_sizes = true});
+  traces.push_back({.name = "recent", .keys = keys, .recent_age = keys / 50 + 1});
+  traces.push_back({.name = "zipf0.9-changes", .keys = keys, .accesses_per_key_set = keys / 3 + 1});
   return traces;
 }
 

@@ -24,6 +24,9 @@ struct TraceSpec {
   bool has_ttls = false;            // Half of the keys live for a while only.
   bool has_sizes = false;           // From 20 bytes to 60 KiB; else all are value_bytes long.
   std::uint32_t value_bytes = 100;  // Without has_sizes.
+  std::uint32_t recent_age =
+      0;  // If set, every third key is new, and the others have this mean age.
+  std::uint32_t accesses_per_key_set = 0;  // If set, all keys change after this many accesses.
   std::uint32_t accesses_per_second = 50'000;
 };
 
@@ -63,7 +66,7 @@ class Trace {
   std::uint32_t scan_left_ = 0;
 };
 
-/// Zipf 0.7 to 1.1, scans, TTLs, sizes: what a cache is judged by.
+/// Zipf 0.7 to 1.1, scans, TTLs, sizes, recent items and changing keys: what a cache is judged by.
 std::vector<TraceSpec> standard_traces(std::uint32_t keys);
 
 }  // namespace kvferry::hits

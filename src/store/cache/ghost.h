@@ -1,5 +1,4 @@
-// Ghost is the ghost queue of S3-FIFO. It keeps fingerprints of recently evicted keys, so that a
-// key that returns soon goes straight to the main queue.
+// A Ghost keeps fingerprints of the keys that a queue has evicted recently.
 //
 // The table is direct-mapped: a new fingerprint overwrites an old one, so entries are forgotten at
 // about the rate of evictions. A false match only wastes a place in the main queue.
@@ -21,6 +20,10 @@ class Ghost {
   /// `places` is the number of fingerprints that the table can hold.
   explicit Ghost(std::size_t places) : prints_(std::max<std::size_t>(places, 1)) {}
 
+  /// Uses only this many places, and so forgets sooner. A change also forgets the present keys.
+  void set_length(std::size_t places) noexcept {
+    length_ = std::clamp<std::size_t>(places, 1, prints_.size());
+  }
   void add(const Key& key) noexcept { place_of(key) = print_of(key); }
   /// Returns whether `key` was evicted recently, and forgets it.
   bool take(const Key& key) noexcept {
@@ -41,10 +44,11 @@ class Ghost {
   /// Uses bits of the hash that are not in the fingerprint.
   std::uint16_t& place_of(const Key& key) noexcept {
     const std::uint64_t low = key.hash & 0xffffffff;
-    return prints_[static_cast<std::size_t>(low * prints_.size() >> 32)];
+    return prints_[static_cast<std::size_t>(low * length_ >> 32)];
   }
 
   std::vector<std::uint16_t> prints_;
+  std::size_t length_ = prints_.size();
 };
 
 }  // namespace kvferry::store

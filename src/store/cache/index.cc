@@ -2,6 +2,8 @@
 
 #include <bit>
 #include <memory>
+#include <span>
+#include <utility>
 
 #include "core/base/prefetch.h"
 
@@ -165,26 +167,13 @@ Index::Vacancy Index::find_vacancy(IndexBucket& first) noexcept {
   }
 }
 
-void Index::split_next() noexcept {
-  IndexBucket& old_bucket = bucket_at(split_at_);
-  IndexBucket& new_bucket = bucket_at(bucket_count_);
-  const std::uint64_t high_bit = level_buckets_;
-  ++bucket_count_;
-  if (++split_at_ == level_buckets_) {
-    level_buckets_ *= 2;
-    split_at_ = 0;
-  }
-
-  // Redistribute the old chain bucket by bucket, and reuse its overflow buckets. The two new chains
-  // cannot need more of them, because the split has added a head bucket.
-  IndexBucket from = old_bucket;
-  old_bucket = IndexBucket{};
-  new_bucket = IndexBucket{};
-  for (;;) {
+/// The chain's overflow buckets are reused on the way. So a split, which adds a primary bucket,
+/// needs no spare one, and a merge needs at most one.
+template <typename Choose>
+void Index::move_chain(IndexBucket& first, Choose choose) noexcept {
+  for (IndexBucket from = std::exchange(first, {});;) {
     for (std::size_t i = 0; i < IndexBucket::kSlots && from.places[i] != kNowhere; ++i) {
-      const std::string_view key = segments_.record_at(from.places[i]).key();
-      const bool is_high = (hash_of(key) & high_bit) != 0;
-      const Vacancy to = find_vacancy(is_high ? new_bucket : old_bucket);
+      const Vacancy to = find_vacancy(*choose(from.places[i]));
       to.bucket->places[to.at] = from.places[i];
       to.bucket->words[to.at] = from.words[i];
     }
@@ -197,20 +186,102 @@ void Index::split_next() noexcept {
   }
 }
 
+void Index::split_next() noexcept {
+  IndexBucket& old_bucket = bucket_at(split_at_);
+  IndexBucket& new_bucket = bucket_at(bucket_count_);
+  const std::uint64_t high_bit = level_buckets_;
+  ++bucket_count_;
+  if (++split_at_ == level_buckets_) {
+    level_buckets_ *= 2;
+    split_at_ = 0;
+  }
+  move_chain(old_bucket, [&](Place place) {
+    return (hash_of(segments_.record_at(place).key()) & high_bit) != 0 ? &new_bucket : &old_bucket;
+  });
+}
+
+void Index::merge_last() noexcept {
+  if (split_at_ == 0) {
+    split_at_ = level_buckets_ /= 2;
+  }
+  IndexBucket& into = bucket_at(--split_at_);
+  move_chain(bucket_at(--bucket_count_), [&into](Place) { return &into; });
+}
+
+void* Index::release_frame() noexcept {
+  const auto take_last = [](Frames& frames) {
+    IndexBucket* const frame = frames.back();
+    frames.pop_back();
+    return frame;
+  };
+  // Both conditions leave a margin, so that the index does not soon want the frame again.
+  if (spare_count_ >= kBucketsPerFrame + kBucketsPerFrame / 2) {
+    vacate_last_overflow_frame();
+    return take_last(overflows_);
+  }
+  const std::size_t kept = buckets_.empty() ? 0 : (buckets_.size() - 1) * kBucketsPerFrame;
+  if (2 * size_ >= kept * IndexBucket::kSlots) {
+    return nullptr;
+  }
+  while (bucket_count_ > kept && spare_count_ >= kSparesLow) {
+    merge_last();
+  }
+  return bucket_count_ > kept ? nullptr : take_last(buckets_);
+}
+
+void Index::vacate_last_overflow_frame() noexcept {
+  const std::span<const IndexBucket> frame(overflows_.back(), kBucketsPerFrame);
+  for (const IndexBucket& bucket : frame) {
+    if (bucket.places[0] == kNowhere) {
+      unlink_spare(bucket);
+    }
+  }
+  for (const IndexBucket& bucket : frame) {
+    if (bucket.places[0] != kNowhere) {
+      IndexBucket* before = &bucket_of(hash_of(segments_.record_at(bucket.places[0]).key()));
+      while (next_of(*before) != &bucket) {
+        before = &bucket_in(overflows_, before->overflow - 1);
+      }
+      before->overflow = acquire_spare();
+      bucket_in(overflows_, before->overflow - 1) = bucket;
+    }
+  }
+}
+
+/// Counts with the bucket's bits in reverse order. The two halves of a bucket are then neighbours,
+/// so neither a split nor a merge moves an item from ahead of the cursor to behind it.
+std::size_t Index::cursor_after(std::size_t cursor) const noexcept {
+  const bool is_split = (cursor & (level_buckets_ - 1)) < split_at_;
+  const std::size_t mask = (is_split ? 2 : 1) * level_buckets_ - 1;
+  const std::size_t highest_zero = std::bit_floor(~cursor & mask);
+  return highest_zero == 0 ? 0 : (cursor & (highest_zero - 1)) | highest_zero;
+}
+
 std::uint32_t Index::acquire_spare() noexcept {
   const std::uint32_t link = spares_;
   if (link != 0) {
     IndexBucket& bucket = bucket_in(overflows_, link - 1);
-    spares_ = bucket.overflow;
-    --spare_count_;
+    unlink_spare(bucket);
     bucket = IndexBucket{};
   }
   return link;
 }
 
+void Index::unlink_spare(const IndexBucket& spare) noexcept {
+  const std::uint32_t previous = spare.places[1];
+  (previous == 0 ? spares_ : bucket_in(overflows_, previous - 1).overflow) = spare.overflow;
+  if (IndexBucket* const next = next_of(spare); next != nullptr) {
+    next->places[1] = previous;
+  }
+  --spare_count_;
+}
+
 void Index::release_spare(std::uint32_t link) noexcept {
-  bucket_in(overflows_, link - 1).overflow = spares_;
-  spares_ = link;
+  IndexBucket& bucket = bucket_in(overflows_, link - 1);
+  bucket = IndexBucket{.overflow = std::exchange(spares_, link)};
+  if (IndexBucket* const next = next_of(bucket); next != nullptr) {
+    next->places[1] = link;
+  }
   ++spare_count_;
 }
 

@@ -12,7 +12,7 @@
 // The tag is 13 bits of the hash. The use count (0 to 3) drives eviction. It is stored here so that
 // a read need not update it in the record.
 //
-// Memory: the owner supplies frames through add_frame(). The index never gives one back.
+// Memory: the owner supplies frames through add_frame(), and takes them back by release_frame().
 // Threads: the caller holds the shard's lock.
 #pragma once
 
@@ -96,6 +96,8 @@ class Index {
   bool can_insert() const noexcept { return !buckets_.empty() && spare_count_ > 0; }
   /// `frame` must be an unused block of kFrameBytes from the FramePool, and must outlive the index.
   void add_frame(void* frame);
+  /// Returns a frame that the present items do not need, or null. It invalidates all slots.
+  [[nodiscard]] void* release_frame() noexcept;
 
   /// Returns the slot of `key`, or an empty slot.
   Slot find(const Key& key) noexcept;
@@ -111,17 +113,19 @@ class Index {
   /// Removes `slot`, which holds a record with `key`. Other slots of its bucket may move.
   void erase(const Key& key, const Slot& slot) noexcept;
 
-  /// Calls `visit`, which must change nothing, for each record of bucket `number`. That must be
-  /// below bucket_count(). A scan of all buckets may see an item twice if a split intervenes.
+  /// Calls `visit`, which must change nothing, for each record of one bucket, and returns the next
+  /// cursor. A scan begins and ends at 0. It may see an item twice if the index shrinks meanwhile.
+  /// A bucket's number is also a cursor for it. REQUIRES: bucket_count() is not 0.
   template <typename Visit>
-  void for_each_in(std::size_t number, const Visit& visit) noexcept {
-    for (IndexBucket* bucket = &bucket_at(number); bucket != nullptr; bucket = next_of(*bucket)) {
+  std::size_t for_each_in(std::size_t cursor, const Visit& visit) noexcept {
+    for (IndexBucket* bucket = &bucket_of(cursor); bucket != nullptr; bucket = next_of(*bucket)) {
       for (const Place place : bucket->places) {
         if (place != kNowhere) {
           visit(segments_.record_at(place));
         }
       }
     }
+    return cursor_after(cursor);
   }
 
   std::size_t size() const noexcept { return size_; }
@@ -163,7 +167,14 @@ class Index {
   };
   Vacancy find_vacancy(IndexBucket& first) noexcept;
   void split_next() noexcept;
+  void merge_last() noexcept;
+  /// Empties a chain, and adds each of its slots to the bucket that `choose(place)` returns.
+  template <typename Choose>
+  void move_chain(IndexBucket& first, Choose choose) noexcept;
+  void vacate_last_overflow_frame() noexcept;
+  std::size_t cursor_after(std::size_t cursor) const noexcept;
   std::uint32_t acquire_spare() noexcept;
+  void unlink_spare(const IndexBucket& spare) noexcept;
   void release_spare(std::uint32_t link) noexcept;
 
   const SegmentTable& segments_;
@@ -173,7 +184,9 @@ class Index {
   std::size_t level_buckets_ = 0;  // Power of two; buckets before split_at_ are already split.
   std::size_t split_at_ = 0;
   std::size_t size_ = 0;
-  std::uint32_t spares_ = 0;  // The chain of unused overflow buckets.
+  /// The list of unused overflow buckets. In each, the first place is kNowhere, and the second is
+  /// the link to the previous one.
+  std::uint32_t spares_ = 0;
   std::size_t spare_count_ = 0;
 };
 

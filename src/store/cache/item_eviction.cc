@@ -14,12 +14,10 @@ namespace {
 constexpr std::size_t kFramesReservedMin = 2;
 constexpr std::size_t kFramesReservedMax = 4;
 constexpr std::size_t kFramesPerReserved = 64;
-/// Eviction shrinks the Small queue down to this share of the memory.
-constexpr std::size_t kSmallPercent = 10;
 /// Movable values are evicted only above this share. Below it, other items are filling the memory.
 constexpr std::size_t kMovablePercent = 25;
-/// An item in the Small queue moves to Main after this many uses.
-constexpr unsigned kUsesToPromote = 2;
+/// As in memcached, an item counts as active after this many uses.
+constexpr unsigned kUsesOfActive = 2;
 /// After this many records, a search for memory evicts whatever it meets.
 constexpr std::size_t kWalkMax = 4096;
 /// A segment is not worth compacting if more than this many eighths of it are live.
@@ -28,6 +26,9 @@ constexpr std::size_t kCompactEighthsMax = 5;
 constexpr std::size_t kCrawlSegmentsMax = 4;
 constexpr std::size_t kCrawlHeadsMax = 128;
 constexpr std::size_t kShrinkFramesMax = 64;
+constexpr std::size_t kPieceMovesMax = 128;
+/// Large values are packed if the free pieces between them take more than this part of the memory.
+constexpr std::size_t kFreePiecesDivisor = 32;
 /// Each maintain() releases 1/kDemandDecayDivisor of the frames kept for large writes, rounded up.
 constexpr std::size_t kDemandDecayDivisor = 8;
 
@@ -61,18 +62,6 @@ void* ItemSpace::try_acquire_frame(Purpose purpose) noexcept {
     ++frames_held_;
   }
   return frame;
-}
-
-void* ItemSpace::acquire_frame(base::Instant now) noexcept {
-  Walk walk;
-  for (;;) {
-    if (void* frame = try_acquire_frame(Purpose::Growth); frame != nullptr) {
-      return frame;
-    }
-    if (!reclaim(walk, now)) {
-      return nullptr;
-    }
-  }
 }
 
 Piece* ItemSpace::acquire_piece(base::Instant now) noexcept {
@@ -110,7 +99,7 @@ SegmentQueue* ItemSpace::queue_to_evict() noexcept {
   if (small.segments.empty()) {
     return main.segments.empty() ? nullptr : &main;
   }
-  const std::size_t small_max = frames_max_ * kFrameBytes / 100 * kSmallPercent;
+  const auto small_max = static_cast<std::size_t>(balance_.small_share() * memory_bytes_);
   return main.segments.empty() || small.footprint_bytes() > small_max ? &small : &main;
 }
 
@@ -152,19 +141,20 @@ void ItemSpace::judge(Record& record, bool is_forced, base::Instant now) noexcep
   }
   const unsigned uses = slot.uses();
   const QueueName name = Segment::of(record).queue;
-  if (name == QueueName::Small) {
-    if (uses >= kUsesToPromote && !is_forced && relocate(slot, QueueName::Main, 0)) {
-      ++counts_.moves_to_main;
-      return;
-    }
-    ghost_.add(key);
-  } else if (uses > 0 && !is_forced && relocate(slot, name, uses - 1)) {
-    ++counts_.moves_within_main;
+  const bool is_new = name == QueueName::Small;
+  if (uses > 0 && !is_forced &&
+      relocate(slot, is_new ? QueueName::Main : name, is_new ? 0 : uses - 1)) {
+    ++(is_new ? counts_.moves_to_main : counts_.moves_within_main);
     return;
+  }
+  if (name != QueueName::Movable) {
+    // A stub weighs as much as the value on flash that is lost with it.
+    const auto bytes = static_cast<std::uint32_t>(key.bytes.size() + record.value_bytes());
+    balance_.on_evicted(key, name, bytes / memory_bytes_, index_.size());
   }
   ++counts_.evictions;
   counts_.evicted_unfetched += record.has(kFetched) ? 0 : 1;
-  counts_.evicted_active += uses >= kUsesToPromote ? 1 : 0;
+  counts_.evicted_active += uses >= kUsesOfActive ? 1 : 0;
   if (observer_ != nullptr && observer_->wants()) [[unlikely]] {
     observer_->on_evicted(
         EvictedItem{.key = record.key(),
@@ -207,15 +197,37 @@ bool ItemSpace::compact_segment(Segment& segment, base::Instant now) noexcept {
   return true;
 }
 
+void ItemSpace::pack_pieces(Record& record) noexcept {
+  Piece* first = record.first_piece();
+  if (first->readers != 0) {
+    return;
+  }
+  for (Piece** link = &first; *link != nullptr && piece_moves_left_ != 0; link = &(*link)->next) {
+    if (Piece* const copy = pieces_.copy_to_pack(**link); copy != nullptr) {
+      --piece_moves_left_;
+      if (void* const frame = pieces_.release(std::exchange(*link, copy)); frame != nullptr) {
+        keep_frame(frame);
+      }
+    }
+  }
+  record.set_first_piece(first);
+}
+
 void ItemSpace::maintain(base::Instant now) noexcept {
   maintained_at_ = now.seconds_part();
   demand_frames_ -= (demand_frames_ + kDemandDecayDivisor - 1) / kDemandDecayDivisor;
   crawl(now);
+  if (void* const frame = index_.release_frame(); frame != nullptr) {
+    keep_frame(frame);
+  }
   shrink(now);
 }
 
 void ItemSpace::crawl(base::Instant now) noexcept {
   const std::uint32_t drops = flash_items_ > 0 ? log_->drop_count() : 0;
+  const bool should_pack =
+      pieces_.free_count() / kPiecesPerFrame > frames_max_ / kFreePiecesDivisor;
+  piece_moves_left_ = should_pack ? kPieceMovesMax : 0;
   std::size_t walked = 0;
   for (std::size_t heads = 0; heads < kCrawlHeadsMax && walked < kCrawlSegmentsMax; ++heads) {
     if (crawled_ == nullptr) {
@@ -228,7 +240,7 @@ void ItemSpace::crawl(base::Instant now) noexcept {
     const bool may_have_lost =
         drops != 0 && segment.queue == QueueName::Main && segment.drops_seen != drops;
     if (segment.exptime_min <= now.seconds_part() || segment.generation != generation_ ||
-        may_have_lost) {
+        may_have_lost || (segment.has_pieces && piece_moves_left_ != 0)) {
       segment.drops_seen = drops;
       crawl_segment(segment, now);
       ++walked;
@@ -255,8 +267,13 @@ void ItemSpace::crawl_segment(Segment& segment, base::Instant now) noexcept {
       ++counts_.crawler_reclaimed;
       const Key key(record.key());
       remove_if_gone(key, index_.find_record(key, record), now);
-    } else if (const base::Instant exptime = record.exptime(); exptime != base::kNever) {
+      continue;
+    }
+    if (const base::Instant exptime = record.exptime(); exptime != base::kNever) {
       exptime_min = std::min(exptime_min, exptime.get());
+    }
+    if (piece_moves_left_ != 0 && record.has(kLarge)) {
+      pack_pieces(record);
     }
   }
   // If a closed segment has lost its last record, it has been freed, and crawled_ has moved on.

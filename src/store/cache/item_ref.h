@@ -7,6 +7,7 @@
 //           until the reference is released.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -48,7 +49,15 @@ class ItemRef {
     at_ = at_->next;
     return bytes;
   }
+  /// Returns the piece that take() would return, or null.
+  const Piece* peek() const noexcept { return at_; }
   bool has_more() const noexcept { return at_ != nullptr; }
+  /// Takes all remaining pieces.
+  void append_to(std::string& text) {
+    while (has_more()) {
+      text.append(take());
+    }
+  }
   /// Unpins the value. The calling thread must not be inside a visitor of the shard.
   void release() noexcept;
 

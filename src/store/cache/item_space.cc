@@ -8,18 +8,11 @@
 
 namespace kvferry::store {
 
-namespace {
-
-/// The ghost has one entry for this many bytes of memory.
-constexpr std::size_t kBytesPerGhost = 256;
-
-}  // namespace
-
 ItemSpace::ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting)
     : frames_(frames),
       is_evicting_(is_evicting),
       index_(segments_),
-      ghost_(frames_max * kFrameBytes / kBytesPerGhost) {
+      balance_(frames_max * kFrameBytes) {
   set_frames_max(frames_max);
 }
 
@@ -62,9 +55,13 @@ bool ItemSpace::has_open_room(QueueName name, std::size_t bytes) const noexcept 
 }
 
 bool ItemSpace::make_room(QueueName name, std::size_t bytes, base::Instant now) noexcept {
+  // Both loops check again after each step, because reclaim() may itself end the need: it frees
+  // buckets, and may open a segment with enough room. A further frame would then stay unused.
+  Walk walk;
   while (index_.wants_frame()) {
-    void* frame = acquire_frame(now);
-    if (frame == nullptr) {
+    if (void* frame = try_acquire_frame(Purpose::Growth); frame != nullptr) {
+      index_.add_frame(frame);
+    } else if (!reclaim(walk, now)) {
       // The index can do without the frame, at the price of longer chains, while it has overflow
       // buckets.
       if (!index_.can_insert()) {
@@ -72,11 +69,7 @@ bool ItemSpace::make_room(QueueName name, std::size_t bytes, base::Instant now) 
       }
       break;
     }
-    index_.add_frame(frame);
   }
-  // Check again after each step, because reclaim() may itself open a segment with enough room.
-  // Opening a second one would leave that one half empty.
-  Walk walk;
   while (!has_open_room(name, bytes)) {
     if (void* frame = try_acquire_frame(Purpose::Growth); frame != nullptr) {
       open_segment(name, frame);
@@ -173,7 +166,7 @@ void ItemSpace::release_chain(Piece* first) noexcept {
     return;
   }
   while (first != nullptr) {
-    Piece* const next = first->next;
+    Piece* const next = next_piece(*first);
     if (void* frame = pieces_.release(first); frame != nullptr) {
       keep_frame(frame);
     }
@@ -195,7 +188,10 @@ Record& ItemSpace::place(QueueName name, std::size_t record_bytes,
   Record& record = *segment.record_at(segment.end_bytes);
   segment.end_bytes += static_cast<std::uint32_t>(record_bytes);
   segment.live_bytes += static_cast<std::uint32_t>(record_bytes);
-  into.piece_bytes += pieces_bytes;
+  if (pieces_bytes != 0) {
+    segment.has_pieces = true;
+    into.piece_bytes += pieces_bytes;
+  }
   into.live_bytes += record_bytes + pieces_bytes;
   ++into.item_count;
   return record;
@@ -317,6 +313,7 @@ void ItemSpace::flush(DatabaseChoice database) noexcept {
 
 void ItemSpace::set_frames_max(std::size_t frames_max) {
   frames_max_ = frames_max - std::min(frames_max / 2, frames_of_ghost());
+  memory_bytes_ = static_cast<double>(frames_max_ * kFrameBytes);
   segments_.reserve(frames_max);
 }
 

@@ -3,8 +3,9 @@
 //
 // Eviction is S3-FIFO on a log. New items are appended to the Small queue. To free space, a walk
 // over Small's oldest segment copies the items that were used to Main, and evicts the rest. The
-// Ghost remembers those, so they go straight to Main if they return. An item in Main survives one
-// walk for each recorded use. Walks also defragment, so there are no size classes to rebalance.
+// QueueBalance remembers evicted keys, which go straight to Main if they return, and sets the size
+// of Small. An item in Main survives one walk for each recorded use. Walks also defragment, so
+// there are no size classes to rebalance.
 // Overwrites leave dead records, and mostly dead segments are compacted before any live item is
 // evicted.
 //
@@ -19,11 +20,11 @@
 
 #include "store/cache/demotion.h"
 #include "store/cache/frame_pool.h"
-#include "store/cache/ghost.h"
 #include "store/cache/index.h"
 #include "store/cache/key_watch.h"
 #include "store/cache/operations.h"
 #include "store/cache/piece_set.h"
+#include "store/cache/queue_balance.h"
 #include "store/cache/segment.h"
 #include "store/cache/segment_table.h"
 #include "store/cache/store_stats.h"
@@ -68,11 +69,11 @@ class ItemSpace {
   /// Returns the queue for an item that replaces `old`, which may be empty. It may clear the key's
   /// ghost entry.
   QueueName queue_for(const Key& key, const Slot& old, std::uint64_t value_bytes) noexcept {
+    const bool is_proven =
+        old ? Segment::of(old.record()).queue != QueueName::Small : balance_.on_stored(key);
     if (is_movable(value_bytes) && fits_flash(key.bytes)) {
       return QueueName::Movable;
     }
-    const bool is_proven =
-        old ? Segment::of(old.record()).queue != QueueName::Small : ghost_.take(key);
     return is_proven ? QueueName::Main : QueueName::Small;
   }
   /// Returns whether a record of `bytes` can be appended and indexed without moving anything.
@@ -180,14 +181,13 @@ class ItemSpace {
   // Frames.
   /// Returns the ghost's share of the limit, rounded to the nearest frame.
   std::size_t frames_of_ghost() const noexcept {
-    return (ghost_.size_bytes() + kFrameBytes / 2) / kFrameBytes;
+    return (balance_.size_bytes() + kFrameBytes / 2) / kFrameBytes;
   }
   /// This includes the frames above the limit.
   std::size_t frames_used() const noexcept { return frames_held_ - free_count_; }
   std::size_t frames_reserved() const noexcept;
   std::size_t frames_available() const noexcept;
   void* try_acquire_frame(Purpose purpose) noexcept;
-  void* acquire_frame(base::Instant now) noexcept;
   void keep_frame(void* frame) noexcept;
   bool return_free_frame() noexcept;
   bool reclaim(Walk& walk, base::Instant now) noexcept;
@@ -229,6 +229,7 @@ class ItemSpace {
   void judge(Record& record, bool is_forced, base::Instant now) noexcept;
   bool compact(base::Instant now) noexcept;
   bool compact_segment(Segment& segment, base::Instant now) noexcept;
+  void pack_pieces(Record& record) noexcept;
   void crawl(base::Instant now) noexcept;
   void crawl_segment(Segment& segment, base::Instant now) noexcept;
   void shrink(base::Instant now) noexcept;
@@ -236,6 +237,7 @@ class ItemSpace {
 
   FramePool& frames_;
   std::size_t frames_max_ = 0;
+  double memory_bytes_ = 0;  // The same limit, for computing shares.
   std::size_t frames_held_ = 0;
   std::size_t free_count_ = 0;
   std::size_t free_low_ = 0;  // Fewest free frames since the last maintain().
@@ -253,12 +255,13 @@ class ItemSpace {
 
   SegmentTable segments_;
   Index index_;
-  Ghost ghost_;
+  QueueBalance balance_;
   PieceSet pieces_;
   SegmentQueue queues_[kQueueCount];
   LivenessIndex liveness_;
   Segment* crawled_ = nullptr;  // Where the expiry crawl resumes, in crawled_queue_.
   QueueName crawled_queue_ = QueueName::Main;
+  std::size_t piece_moves_left_ = 0;  // In this crawl.
 
   flash::Log* log_ = nullptr;
   std::uint64_t movable_bytes_min_ = UINT64_MAX;

@@ -9,6 +9,14 @@
 
 namespace kvferry::store {
 
+namespace {
+
+/// A free piece has left the CPU's cache, so each step of a copy prefetches as much of the next
+/// one.
+constexpr std::size_t kCopyStepBytes = 1024;
+
+}  // namespace
+
 void PendingValue::begin(Shard& shard, std::uint64_t value_bytes) noexcept {
   KVF_CHECK(shard_ == nullptr && value_bytes > kInlineBytesMax);
   shard_ = &shard;
@@ -22,7 +30,11 @@ bool PendingValue::append(std::string_view bytes, base::Instant now) {
     if ((last_ == nullptr || last_bytes_ == kPieceBytes) && !add_piece(now)) {
       return false;
     }
-    const std::size_t part = std::min(bytes.size(), kPieceBytes - last_bytes_);
+    const std::size_t part = std::min({bytes.size(), kPieceBytes - last_bytes_, kCopyStepBytes});
+    if (spare_ != nullptr) {
+      base::prefetch(spare_->bytes + std::min(last_bytes_, kPieceBytes - kCopyStepBytes),
+                     kCopyStepBytes);
+    }
     std::memcpy(last_->bytes + last_bytes_, bytes.data(), part);
     last_bytes_ += part;
     filled_bytes_ += part;

@@ -2,6 +2,8 @@
 
 #include <new>
 
+#include "core/base/check.h"
+
 namespace kvferry::store {
 
 PieceSet::~PieceSet() {
@@ -25,6 +27,7 @@ Piece* PieceSet::try_acquire() noexcept {
   if (++carrier->live == kPiecesPerFrame) {
     carrier->unlink();
   }
+  --free_count_;
   piece->next = nullptr;
   piece->readers = 0;
   piece->is_orphan = 0;
@@ -34,18 +37,32 @@ Piece* PieceSet::try_acquire() noexcept {
 void PieceSet::add_frame(void* frame) noexcept {
   // Add it at the back, so that carriers in use fill up first and others can become empty.
   partial_.push_back(*new (frame) Carrier);
+  free_count_ += kPiecesPerFrame;
+}
+
+Piece* PieceSet::copy_to_pack(const Piece& piece) noexcept {
+  const auto* const carrier = static_cast<const Carrier*>(frame_of(&piece));
+  if (carrier->live == kPiecesPerFrame || carrier == partial_.front()) {
+    return nullptr;
+  }
+  Piece* const copy = try_acquire();
+  KVF_CHECK(copy != nullptr);
+  *copy = piece;
+  return copy;
 }
 
 void* PieceSet::release(Piece* piece) noexcept {
   auto* carrier = static_cast<Carrier*>(frame_of(piece));
   piece->next = carrier->free;
   carrier->free = piece;
+  ++free_count_;
   if (carrier->live == kPiecesPerFrame) {
     partial_.push_front(*carrier);
   }
   if (--carrier->live > 0) {
     return nullptr;
   }
+  free_count_ -= kPiecesPerFrame;
   carrier->unlink();
   carrier->~Carrier();
   return carrier;

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "core/base/intrusive_list.h"
+#include "core/base/prefetch.h"
 #include "store/cache/frame_pool.h"
 
 namespace kvferry::store {
@@ -34,6 +35,18 @@ struct Piece {
 };
 static_assert(sizeof(Piece) == kPieceTotalBytes);
 
+/// Returns the piece after `piece`. If that lies in another frame, it prefetches the headers there,
+/// among which a chain mostly continues. Each step would otherwise wait for a cache miss.
+inline Piece* next_piece(const Piece& piece) noexcept {
+  if (piece.next != nullptr && frame_of(piece.next) != frame_of(&piece)) {
+    const char* const first = static_cast<const char*>(frame_of(piece.next)) + kCarrierHeadBytes;
+    for (std::size_t i = 0; i < kPiecesPerFrame; ++i) {
+      base::prefetch(first + i * kPieceTotalBytes);
+    }
+  }
+  return piece.next;
+}
+
 /// Values up to this size are stored in their record, and are copied under the shard's lock.
 inline constexpr std::size_t kInlineBytesMax = kPieceBytes;
 
@@ -51,6 +64,10 @@ class PieceSet {
   void add_frame(void* frame) noexcept;
   /// Frees `piece`. If that empties its frame, it returns the frame, which the caller then owns.
   [[nodiscard]] void* release(Piece* piece) noexcept;
+  /// Copies `piece` to the frame that is being filled, if it lies in another partly used one, and
+  /// returns the copy or null. A few remaining values would otherwise each keep a whole frame.
+  Piece* copy_to_pack(const Piece& piece) noexcept;
+  std::size_t free_count() const noexcept { return free_count_; }
 
  private:
   struct CarrierTag;
@@ -62,6 +79,7 @@ class PieceSet {
   static_assert(sizeof(Carrier) <= kCarrierHeadBytes);
 
   base::List<Carrier, CarrierTag> partial_;  // Have at least one free piece.
+  std::size_t free_count_ = 0;
 };
 
 }  // namespace kvferry::store

@@ -62,6 +62,7 @@ struct Segment : base::ListHook<FifoTag>, base::ListHook<LiveTag> {
   QueueName queue;
   bool is_open = true;
   bool is_walked = false;       // Eviction has started here, so compaction skips it.
+  bool has_pieces = false;      // It has received the record of a large value.
   std::uint8_t live_class = 0;  // Its list in the LivenessIndex, while closed.
 
   static constexpr std::uint32_t kSegmentHeadBytes = 64;

@@ -290,15 +290,14 @@ void ItemRef::release() noexcept {
   }
 }
 
-bool Shard::visit_bucket(std::size_t number, DatabaseChoice database, base::Instant now,
+bool Shard::visit_bucket(std::size_t& cursor, DatabaseChoice database, base::Instant now,
                          ItemVisitor visit) {
   const ShardGuard guard(lock_);
   on_time(now);
-  Index& index = space_.index();
-  if (number >= index.bucket_count() || !space_.has_items(database)) {
+  if (!space_.has_items(database)) {
     return false;
   }
-  index.for_each_in(number, [&](const Record& record) {
+  cursor = space_.index().for_each_in(cursor, [&](const Record& record) {
     const bool is_wanted = !database || base::store_database_of(record.key()) == *database;
     if (is_wanted && !space_.is_flushed(record) && !space_.is_expired(record, now) &&
         !space_.is_lost(record)) {

@@ -79,9 +79,9 @@ class alignas(64) Shard {
   /// Only a visitor, which runs under the lock, may call this.
   static ItemRef pin(Shard& shard, Piece* first) noexcept;
 
-  /// Visits the live items of `database` in index bucket `number`. Returns false if there is no
-  /// such bucket, or if the whole shard has no such item.
-  bool visit_bucket(std::size_t number, DatabaseChoice database, base::Instant now,
+  /// Visits the live items of `database` in one bucket, and advances `cursor` as
+  /// Index::for_each_in() does. Returns false if the whole shard has no such item.
+  bool visit_bucket(std::size_t& cursor, DatabaseChoice database, base::Instant now,
                     ItemVisitor visit);
   std::size_t bucket_count();
   void watch(KeyWatch& watch, base::Instant now);

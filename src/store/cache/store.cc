@@ -254,9 +254,8 @@ bool Store::walk(WalkPlace& place, base::Instant now, ItemVisitor visit) {
   if (place.shard >= shard_count_) {
     return false;
   }
-  if (shards_[place.shard]->visit_bucket(place.bucket, place.database, now, visit)) {
-    ++place.bucket;
-  } else {
+  if (!shards_[place.shard]->visit_bucket(place.bucket, place.database, now, visit) ||
+      place.bucket == 0) {
     ++place.shard;
     place.bucket = 0;
   }
@@ -368,7 +367,8 @@ bool Store::visit_any(std::uint64_t random, std::uint32_t database, base::Instan
     const std::size_t count = shard.bucket_count();
     const std::size_t first = count == 0 ? 0 : (random >> 16) % count;
     for (std::size_t k = 0; k < count && counter.count == 0; ++k) {
-      if (!shard.visit_bucket((first + k) % count, database, now,
+      std::size_t bucket = (first + k) % count;
+      if (!shard.visit_bucket(bucket, database, now,
                               ItemVisitor::to<&CountingVisitor::on_item>(&counter))) {
         break;
       }
