@@ -108,7 +108,7 @@ class ByteChain {
   std::size_t size() const noexcept { return size_; }
 
   /// Copies `bytes` to the end. Blocks are taken from `pool`, which must outlive the chain.
-  void append(BlockPool& pool, std::string_view bytes) noexcept {
+  [[gnu::always_inline]] void append(BlockPool& pool, std::string_view bytes) noexcept {
     // One comparison also excludes an empty view, whose null pointer memcpy must not receive.
     if (tail_ != nullptr && bytes.size() - 1 < tail_->room()) [[likely]] {
       std::memcpy(tail_->bytes() + tail_->end, bytes.data(), bytes.size());
@@ -124,7 +124,7 @@ class ByteChain {
 
   /// Acts like append(), but starts an empty chain with a large block. Use it for output that is
   /// likely to grow within the event-loop iteration.
-  void append_output(BlockPool& pool, std::string_view bytes) noexcept {
+  [[gnu::always_inline]] void append_output(BlockPool& pool, std::string_view bytes) noexcept {
     if (tail_ == nullptr) {
       head_ = tail_ = pool.acquire(true);
     }

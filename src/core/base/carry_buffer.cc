@@ -8,6 +8,11 @@
 namespace kvferry::base {
 namespace {
 
+/// A client cannot take much more memory than it has sent by merely announcing a size.
+constexpr std::size_t kExpectedPerArrived = 8;
+/// This leaves room for the options after a value.
+constexpr std::size_t kTrailerBytes = 256;
+
 /// The block whose bytes start at `memory`.
 Block* block_of(char* memory) noexcept {
   return reinterpret_cast<Block*>(memory) - 1;
@@ -23,7 +28,11 @@ void CarryBuffer::append(BlockPool& pool, std::string_view bytes) noexcept {
     grow(pool, bytes.size());
   }
   std::memcpy(memory_ + end_, bytes.data(), bytes.size());
-  end_ += bytes.size();
+  commit(bytes.size());
+}
+
+void CarryBuffer::commit(std::size_t bytes) noexcept {
+  end_ += bytes;
   if (size() >= kLargeMessageBytes) [[unlikely]] {
     note_arrival(size());
   }
@@ -31,7 +40,8 @@ void CarryBuffer::append(BlockPool& pool, std::string_view bytes) noexcept {
 
 void CarryBuffer::grow(BlockPool& pool, std::size_t bytes) noexcept {
   const std::size_t used = size();
-  const std::size_t wanted = used + bytes;
+  const std::size_t wanted = std::clamp(expected_bytes_ == 0 ? 0 : expected_bytes_ + kTrailerBytes,
+                                        used + bytes, kExpectedPerArrived * (used + bytes));
   if (memory_ != nullptr && capacity_ >= wanted && begin_ >= capacity_ / 2) {
     std::memmove(memory_, memory_ + begin_, used);
     begin_ = 0;

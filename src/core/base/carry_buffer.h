@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstring>
+#include <span>
 #include <string_view>
 
 #include "core/base/byte_chain.h"
@@ -40,12 +41,25 @@ class CarryBuffer {
   }
   void clear() noexcept;
 
+  /// `consume_units` may give the size of the incomplete unit, which then grows without copies.
+  void expect(std::size_t unit_bytes) noexcept { expected_bytes_ = unit_bytes; }
+  /// Returns the free space for the rest of an expected unit. feed() does not copy bytes that were
+  /// received there.
+  std::span<char> space() const noexcept {
+    return {memory_ + end_, expected_bytes_ > size() ? capacity_ - end_ : 0};
+  }
+
   /// Passes the carried bytes and then `bytes` to `consume_units(view)`, and carries what is left.
   /// That function takes any number of whole units from the front of the view and returns their
   /// size, or 0 if it needs more bytes.
   template <typename Consume>
   void feed(BlockPool& pool, std::string_view bytes, Consume consume_units) {
+    expected_bytes_ = 0;
     if (!empty()) {
+      if (bytes.data() == memory_ + end_ && end_ != capacity_) {
+        commit(bytes.size());
+        bytes = {};
+      }
       const std::size_t carried = size();
       const std::size_t peek = std::min(bytes.size(), kPeekBytes);
       append(pool, bytes.substr(0, peek));
@@ -80,11 +94,13 @@ class CarryBuffer {
   static constexpr std::size_t kPeekBytes = 2048;
 
   void grow(BlockPool& pool, std::size_t bytes) noexcept;
+  void commit(std::size_t bytes) noexcept;
 
   char* memory_ = nullptr;
   std::size_t begin_ = 0;
   std::size_t end_ = 0;
   std::size_t capacity_ = 0;
+  std::size_t expected_bytes_ = 0;
   BlockPool* heap_pool_ =
       nullptr;  // Set while the memory is on the heap and charged to this pool's budget.
 };

@@ -31,9 +31,7 @@ std::uint64_t tag_of(EpollSource& source) noexcept {
 }  // namespace
 
 EpollEngine::EpollEngine(base::MemoryBudget& budget, int wake_fd, int epoll_fd)
-    : Loop(budget, wake_fd),
-      epoll_fd_(epoll_fd),
-      scratch_(std::make_unique_for_overwrite<char[]>(kReceiveBytes)) {}
+    : Loop(budget, wake_fd), epoll_fd_(epoll_fd) {}
 
 Result<std::unique_ptr<Loop>> EpollEngine::open(base::MemoryBudget& budget) {
   Fd epoll_fd(epoll_create1(EPOLL_CLOEXEC));
@@ -121,30 +119,6 @@ void EpollEngine::finish_connect(Stream& stream) {
   stream.mark_dirty();
   if (stream.phase_ == Stream::Phase::Open) {
     stream.handler_->on_connected();
-  }
-}
-
-void EpollEngine::receive(Stream& stream) {
-  const ssize_t size = ::recv(stream.fd_, scratch_.get(), kReceiveBytes, 0);
-  if (size > 0) [[likely]] {
-    if (stream.phase_ == Stream::Phase::Open) [[likely]] {
-      stream.handler_->on_data({scratch_.get(), static_cast<std::size_t>(size)});
-    }
-    return;
-  }
-  if (size < 0) {
-    if (errno != EAGAIN && errno != EINTR) {
-      fail_stream(stream, errno);
-    }
-    return;
-  }
-  stream.is_ended_ = true;
-  // The flush must stop polling for input, because a socket at EOF stays readable for ever.
-  stream.mark_dirty();
-  if (stream.phase_ == Stream::Phase::Lingering) {
-    fail_stream(stream, 0);
-  } else if (stream.phase_ == Stream::Phase::Open) {
-    stream.handler_->on_end();
   }
 }
 

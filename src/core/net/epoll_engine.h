@@ -64,7 +64,6 @@ class EpollEngine final : public Loop {
   void dispatch(const epoll_event& event);
   void on_stream_event(Stream& stream, std::uint32_t events);
   void finish_connect(Stream& stream);
-  void receive(Stream& stream);
   void on_hang_up(Stream& stream);
   void flush_tls(Stream& stream);
   /// Sends from `chain`, which is the stream's output or its encrypted form.
@@ -74,7 +73,6 @@ class EpollEngine final : public Loop {
 
   Fd epoll_fd_;
   std::array<epoll_event, kEventsPerTurn> events_{};
-  std::unique_ptr<char[]> scratch_;
   std::vector<std::unique_ptr<EpollSource>> buried_;
 };
 

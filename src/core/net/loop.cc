@@ -154,7 +154,7 @@ void Loop::flush_all(bool heeds_corks) {
         stream->next_dirty_ = std::exchange(corked, stream);
       } else {
         stream->is_dirty_ = false;
-        stream->corked_turns_ = 0;
+        stream->corked_turns_ = stream->direct_sends_ = 0;
         flush_stream(*stream);
       }
       stream = next;
@@ -165,6 +165,49 @@ void Loop::flush_all(bool heeds_corks) {
     end = &(*end)->next_dirty_;
   }
   first_corked_ = *end = corked;
+}
+
+void Loop::receive(Stream& stream) {
+  // A second receive takes the rest of a large message while its start is in the CPU's cache.
+  if (receive_once(stream) && stream.wants_input()) [[unlikely]] {
+    receive_once(stream);
+  }
+}
+
+/// Returns whether the input has filled its space.
+bool Loop::receive_once(Stream& stream) {
+  const bool is_open = stream.phase_ == Stream::Phase::Open;
+  const std::span<char> scratch(scratch_.get(), kScratchBytes);
+  const std::span<char> space = is_open && stream.direct_reads_left_ != 0
+                                    ? stream.handler_->input_space(scratch)
+                                    : scratch.first(kReceiveBytes);
+  const ssize_t size = ::recv(stream.fd_, space.data(), space.size(), MSG_DONTWAIT);
+  if (size > 0) [[likely]] {
+    const auto bytes = static_cast<std::size_t>(size);
+    if (stream.direct_reads_left_ != 0) [[unlikely]] {
+      stream.direct_reads_left_ =
+          bytes >= kDirectBytesMin ? Stream::kDirectReads : stream.direct_reads_left_ - 1;
+    }
+    if (is_open) [[likely]] {
+      stream.handler_->on_data({space.data(), bytes});
+    }
+    return bytes == space.size();
+  }
+  if (size < 0) {
+    if (errno != EAGAIN && errno != EINTR) {
+      fail_stream(stream, errno);
+    }
+    return false;
+  }
+  stream.is_ended_ = true;
+  // The flush must stop polling for input, because a socket at EOF stays readable for ever.
+  stream.mark_dirty();
+  if (stream.phase_ == Stream::Phase::Lingering) {
+    fail_stream(stream, 0);
+  } else if (stream.phase_ == Stream::Phase::Open) {
+    stream.handler_->on_end();
+  }
+  return false;
 }
 
 Stream& Loop::make_stream(int fd, Stream::Phase phase) {

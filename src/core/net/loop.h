@@ -51,8 +51,8 @@ enum UringFeature : std::uint32_t {
   kUringAllOptional = 15,
 };
 
-/// The most bytes that one receive delivers.
-inline constexpr std::size_t kReceiveBytes = std::size_t{64} * 1024;
+/// The size of the buffer into which a loop receives. Only large values touch all of its pages.
+inline constexpr std::size_t kScratchBytes = std::size_t{512} * 1024;
 /// Size of one buffer of the receive ring of io_uring.
 inline constexpr std::size_t kRingBufferBytes = std::size_t{16} * 1024;
 static_assert(kRingBufferBytes <= kReceiveBytes);
@@ -240,6 +240,8 @@ class Loop {
   void note_wake() noexcept { is_woken_ = true; }
   int wake_fd() const noexcept { return mailbox_->wake_fd(); }
 
+  /// Reads from a stream that is ready and wants input, and notifies its handler.
+  void receive(Stream& stream);
   Stream& make_stream(int fd, Stream::Phase phase);
   /// Frees a stream to which neither an owner nor the kernel refers.
   void free_stream(Stream& stream) noexcept;
@@ -274,6 +276,7 @@ class Loop {
   using StreamList = base::List<Stream, StreamTag>;
   using TaskList = base::List<Task, TaskTag>;
 
+  bool receive_once(Stream& stream);
   void abandon_each(StreamList& list) noexcept;
   void release_stream(Stream& stream) noexcept;
   void drain_without_owner(Stream& stream) noexcept;
@@ -300,6 +303,7 @@ class Loop {
   TimerWheel timers_;
   base::BlockPool blocks_;
   base::SlabPool hulls_;
+  std::unique_ptr<char[]> scratch_ = std::make_unique_for_overwrite<char[]>(kScratchBytes);
   FlushQueue flush_queue_;
   const Stream* first_corked_ = nullptr;  // This and later entries of flush_queue_ are corked.
   std::array<TaskList, 2> tasks_;         // The open one takes new tasks while the other runs.

@@ -234,6 +234,11 @@ bool has_input(int fd) noexcept {
   return ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
 }
 
+std::size_t unsent_bytes(int fd) noexcept {
+  int bytes = 0;
+  return ioctl(fd, TIOCOUTQ, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
+}
+
 Address peer_address(int fd) noexcept {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);

@@ -60,6 +60,8 @@ void set_keepalive(int fd) noexcept;
 int take_socket_error(int fd) noexcept;
 /// Returns whether the kernel holds unread bytes from the peer.
 bool has_input(int fd) noexcept;
+/// Returns how much output the kernel holds that the peer has not received.
+std::size_t unsent_bytes(int fd) noexcept;
 /// Returns the address to which `fd` is bound, or an unset one on failure.
 Address local_address(int fd) noexcept;
 /// Returns the peer's address, or an unset one if the peer has disconnected.

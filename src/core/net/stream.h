@@ -13,8 +13,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "core/base/byte_chain.h"
 #include "core/base/intrusive_list.h"
@@ -27,6 +29,11 @@ class TlsContext;
 class TlsFilter;
 using TlsContextPtr = std::shared_ptr<const TlsContext>;
 
+/// The most bytes that one receive delivers, unless the handler asks for more.
+inline constexpr std::size_t kReceiveBytes = std::size_t{64} * 1024;
+/// From this size on, a system call of its own costs less than a copy of the bytes.
+inline constexpr std::size_t kDirectBytesMin = std::size_t{15} * 1024;
+
 /// Receives the events of a stream. Any callback may write to the stream, pause it or destroy it.
 class StreamHandler {
  public:
@@ -34,6 +41,11 @@ class StreamHandler {
   virtual void on_connected() {}
   /// `bytes` is not empty, and is valid only during the call. A paused stream does not call this.
   virtual void on_data(std::string_view bytes) = 0;
+  /// Returns where the next input should be received: in a part of the loop's `scratch`, or in the
+  /// handler's own memory. on_data() follows at once or not at all, and may also come without this.
+  virtual std::span<char> input_space(std::span<char> scratch) {
+    return scratch.first(kReceiveBytes);
+  }
   /// The peer has sent its last byte; writing may still work.
   virtual void on_end() = 0;
   /// Reports the stream's last event, which may be a failed connect. `error` is an errno value. The
@@ -88,10 +100,13 @@ class Stream : private base::ListHook<StreamTag> {
   }
 
   /// Queues a copy of `bytes` for this iteration's flush.
-  void write(std::string_view bytes) noexcept {
+  [[gnu::always_inline]] void write(std::string_view bytes) noexcept {
     output_.append_output(*blocks_, bytes);
     mark_dirty();
   }
+  /// Acts like write() for each run, but first offers large output to the kernel, and copies only
+  /// what that does not take. It calls no handler.
+  void write_through(std::span<const std::string_view> runs) noexcept;
   /// The caller may append to the unsent output and then call mark_dirty(), but must not consume.
   base::ByteChain& output() noexcept { return output_; }
   /// Returns how many written bytes the kernel has not yet accepted.
@@ -108,6 +123,14 @@ class Stream : private base::ListHook<StreamTag> {
   /// Declares that more output will follow soon. Under heavy load, the loop then delays the send
   /// for up to kCorkTurnsMax iterations, because one send costs as much as dozens of requests.
   void set_corked(bool is_corked) noexcept { is_corked_ = is_corked; }
+
+  /// Declares that a large message is arriving. While those continue, io_uring receives as epoll
+  /// does, because its own buffers would cut each into pieces that must be copied together.
+  void expect_large_input() noexcept {
+    if (std::exchange(direct_reads_left_, kDirectReads) == 0) {
+      mark_dirty();
+    }
+  }
 
   void pause_reading() noexcept {
     is_paused_ = true;
@@ -157,11 +180,16 @@ class Stream : private base::ListHook<StreamTag> {
 
   /// README.md has the state diagram.
   enum class Phase : std::uint8_t { Connecting, Open, Draining, Lingering, Closed };
+  /// expect_large_input() ends after this many small receives in a row.
+  static constexpr std::uint8_t kDirectReads = 8;
 
   Stream(Loop& loop, base::BlockPool& blocks, FlushQueue& flush_queue, int fd, Phase phase) noexcept
       : loop_(&loop), blocks_(&blocks), flush_queue_(&flush_queue), fd_(fd), phase_(phase) {}
   ~Stream() = default;
 
+  /// Sends the queued output and `runs` without waiting. Returns how many bytes of `runs` have
+  /// left.
+  std::size_t send_now(std::span<const std::string_view> runs) noexcept;
   /// Returns whether the handler may still be called.
   bool is_live() const noexcept { return phase_ < Phase::Lingering; }
   /// Releases the first `bytes` of `chain`, which have been sent.
@@ -203,6 +231,9 @@ class Stream : private base::ListHook<StreamTag> {
   Phase phase_;
   std::uint8_t ops_ = 0;           // io_uring: operations in flight, one bit each.
   std::uint8_t corked_turns_ = 0;  // The iterations for which the output has waited.
+  std::uint8_t direct_sends_ = 0;  // Since the last flush.
+  std::uint8_t direct_reads_left_ = 0;
+  bool is_polling_ = false;  // io_uring: the receive in flight only waits for input.
   bool is_corked_ = false;
   bool has_owner_ = true;
   bool is_dirty_ = false;

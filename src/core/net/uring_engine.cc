@@ -153,6 +153,12 @@ void UringEngine::on_receive(Stream& stream, int result, unsigned flags) {
     stream.ops_ &= static_cast<std::uint8_t>(~op_bit(kReceive));
     stream.is_cancelling_ = false;
     stream.mark_dirty();  // The flush rearms the receive, or frees the closed stream.
+    if (std::exchange(stream.is_polling_, false) && result >= 0) {
+      if (stream.wants_input()) {
+        receive(stream);
+      }
+      return;
+    }
   }
   if ((flags & IORING_CQE_F_BUFFER) != 0) {
     const unsigned id = flags >> IORING_CQE_BUFFER_SHIFT;
@@ -259,13 +265,13 @@ void UringEngine::flush_stream(Stream& stream) {
     }
   }
   const bool wants_input = stream.wants_input() && stream.stash_.empty();
-  if (wants_input != is_doing(stream, kReceive)) {
+  if (!is_doing(stream, kReceive)) {
     if (wants_input) {
       arm_receive(stream);
-    } else if (!stream.is_cancelling_) {
-      stream.is_cancelling_ = true;
-      cancel(stream, kReceive);
     }
+  } else if ((!wants_input || (stream.direct_reads_left_ != 0 && !stream.is_polling_)) &&
+             !std::exchange(stream.is_cancelling_, true)) {
+    cancel(stream, kReceive);
   }
   flush_output(stream);
 }
@@ -335,12 +341,15 @@ void UringEngine::cancel(Stream& stream, Tag tag) noexcept {
 
 void UringEngine::arm_receive(Stream& stream) noexcept {
   io_uring_sqe* entry = ring_->next();
-  if (ring_->features().multishot_receive) {
+  stream.is_polling_ = stream.direct_reads_left_ != 0;
+  if (stream.is_polling_) {
+    io_uring_prep_poll_add(entry, stream.fd_, POLLIN);
+  } else if (ring_->features().multishot_receive) {
     io_uring_prep_recv_multishot(entry, stream.fd_, nullptr, 0, 0);
   } else {
     io_uring_prep_recv(entry, stream.fd_, nullptr, kRingBufferBytes, 0);
   }
-  entry->flags |= IOSQE_BUFFER_SELECT;
+  entry->flags = stream.is_polling_ ? 0 : IOSQE_BUFFER_SELECT;
   begin(stream, kReceive, entry);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
+#include <numeric>
 #include <string>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -21,6 +22,10 @@ constexpr unsigned kCompletions = 8192;
 /// memory.
 constexpr int kSubmitTriesMax = 1000;
 constexpr std::size_t kBufferRingMax = 32768;  // The kernel's limit.
+/// IORING_FEAT_NO_IOWAIT and IORING_ENTER_NO_IOWAIT of Linux 6.15. Without the flag, a thread that
+/// waits for a client counts as waiting for a disk.
+constexpr unsigned kHasNoIowait = 1U << 17;
+constexpr unsigned kEnterNoIowait = 1U << 7;
 
 }  // namespace
 
@@ -57,6 +62,11 @@ int UringRing::set_up() noexcept {
     result = io_uring_queue_init_params(kSubmissions, &ring_, &params);
   }
   is_set_up_ = result == 0;
+  wait_flags_ = IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG |
+                ((params.features & kHasNoIowait) != 0 ? kEnterNoIowait : 0);
+  if (is_set_up_ && ring_.sq.array != nullptr) {
+    std::iota(ring_.sq.array, ring_.sq.array + params.sq_entries, 0U);  // As liburing 2.3 does.
+  }
   return -result;
 }
 
@@ -139,40 +149,37 @@ void UringRing::submit_and_settle() noexcept {
   io_uring_submit_and_get_events(&ring_);
 }
 
-bool UringRing::wait(base::Millis sleep_max) noexcept {
+/// liburing can pass the flag against iowait only from version 2.10 on, so this does without it.
+int UringRing::submit_and_wait(unsigned completions, base::Nanos time_max) noexcept {
   if (!is_enabled_) [[unlikely]] {
     enable();
   }
-  int result = 0;
-  if (sleep_max.count() == 0) {
-    result = io_uring_submit_and_get_events(&ring_);
-  } else if (sleep_max.count() < 0) {
-    result = io_uring_submit_and_wait(&ring_, 1);
-  } else {
-    io_uring_cqe* first = nullptr;
-    __kernel_timespec time{};
-    time.tv_sec = sleep_max.count() / 1000;
-    time.tv_nsec = (sleep_max.count() % 1000) * 1'000'000;
-    result = io_uring_submit_and_wait_timeout(&ring_, &first, 1, &time, nullptr);
-  }
+  ring_.sq.sqe_head = ring_.sq.sqe_tail;
+  __atomic_store_n(ring_.sq.ktail, ring_.sq.sqe_tail, __ATOMIC_RELEASE);
+  __kernel_timespec time{.tv_sec = time_max / base::Seconds(1),
+                         .tv_nsec = (time_max % base::Seconds(1)).count()};
+  io_uring_getevents_arg limit{};
+  limit.ts = time_max.count() > 0 ? reinterpret_cast<std::uintptr_t>(&time) : 0;
+  const long result =
+      ::syscall(SYS_io_uring_enter, ring_.ring_fd, io_uring_sq_ready(&ring_),
+                time_max.count() == 0 ? 0 : completions, wait_flags_, &limit, sizeof(limit));
   if (io_uring_sq_ready(&ring_) == 0) [[likely]] {
     gathers_used_ = 0;
   }
+  return result < 0 ? errno : 0;
+}
+
+bool UringRing::wait(base::Millis sleep_max) noexcept {
   // ETIME, EINTR, EBUSY and EAGAIN only end the wait. The last two ask us to reap completions
   // first.
-  return result != -EEXIST;
+  constexpr base::Millis kSleepMax = std::chrono::hours(24);  // Its nanoseconds must not overflow.
+  return submit_and_wait(1, std::min(sleep_max, kSleepMax)) != EEXIST;
 }
 
 void UringRing::linger(base::Micros length) noexcept {
   // The wait ends early at this many completions, which is enough work for one iteration.
   constexpr unsigned kBatch = 256;
-  io_uring_cqe* first = nullptr;
-  __kernel_timespec time{};
-  time.tv_nsec = length.count() * 1000;
-  static_cast<void>(io_uring_submit_and_wait_timeout(&ring_, &first, kBatch, &time, nullptr));
-  if (io_uring_sq_ready(&ring_) == 0) [[likely]] {
-    gathers_used_ = 0;
-  }
+  submit_and_wait(kBatch, length);
 }
 
 bool UringRing::has_overflow() const noexcept {

@@ -85,6 +85,8 @@ class UringRing {
   void enable() noexcept;
   io_uring_sqe* next_after_submit() noexcept;
   void submit_all() noexcept;
+  /// Returns 0 or an errno value. A negative `time_max` means no limit.
+  int submit_and_wait(unsigned completions, base::Nanos time_max) noexcept;
   bool has_overflow() const noexcept;
 
   io_uring ring_{};
@@ -95,6 +97,7 @@ class UringRing {
   std::size_t buffer_bytes_ = 0;
   std::size_t mapped_bytes_ = 0;
   int buffer_mask_ = 0;
+  unsigned wait_flags_ = 0;
   bool is_set_up_ = false;
   bool is_enabled_ = false;
   std::array<GatherList, kGatherLists> gathers_{};

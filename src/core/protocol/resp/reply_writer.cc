@@ -60,12 +60,24 @@ void ReplyWriter::integer(std::int64_t number) {
   line(':', digits_of(number, room));
 }
 
-void ReplyWriter::bulk(std::string_view bytes) {
+std::string* ReplyWriter::begin_bulk(std::size_t bytes, std::size_t reserved_bytes) {
   if (text_.size() > limit_bytes_) [[unlikely]] {
     is_cut_ = true;
+    return nullptr;
+  }
+  begin('$', bytes);
+  text_.reserve(text_.size() + reserved_bytes + base::kLineEndBytes);
+  return &text_;
+}
+
+void ReplyWriter::bulk(std::string_view bytes) {
+  // Without a reservation, the line end would make the text grow again, which copies the value.
+  constexpr std::size_t kReservedBytesMin = 1024;
+  if (bytes.size() < kReservedBytesMin && text_.size() <= limit_bytes_) [[likely]] {
+    begin('$', bytes.size());
+  } else if (begin_bulk(bytes.size(), bytes.size()) == nullptr) {
     return;
   }
-  begin('$', bytes.size());
   text_.append(bytes).append(base::kLineEnd);
 }
 

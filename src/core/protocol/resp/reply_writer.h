@@ -23,6 +23,9 @@ class ReplyWriter {
   void error(std::string_view text);
   void integer(std::int64_t number);
   void bulk(std::string_view bytes);
+  /// Writes the first line of a bulk string, and reserves room for `reserved_bytes` of it. The
+  /// caller appends them and the line end to the returned text, which is null if the reply is cut.
+  std::string* begin_bulk(std::size_t bytes, std::size_t reserved_bytes);
   void null() { text_.append(version_ == Version::Two ? "$-1\r\n" : "_\r\n"); }
   void null_array() { text_.append(version_ == Version::Two ? "*-1\r\n" : "_\r\n"); }
   void boolean(bool is_true);

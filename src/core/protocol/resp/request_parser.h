@@ -50,6 +50,9 @@ class RequestParser {
   /// Discards the current or next request: its remaining arguments each end a run, so that the
   /// caller need not buffer them.
   void skip() noexcept;
+  /// After parse() has asked for more, this returns the run's size up to the end of its incomplete
+  /// argument, or 0 if that is unknown.
+  std::size_t expected_bytes() const noexcept { return has_length_ ? at_ + bulk_bytes_ + 2 : 0; }
   /// This applies from the next request on.
   void set_client_known(bool is_known) noexcept { limits_.is_client_known = is_known; }
   /// Returns the total size of the lines and lengths that have been scanned.

@@ -171,5 +171,34 @@ TEST_F(CarryBufferTest, MemoryStaysBoundedWhileBytesPassThrough) {
   EXPECT_LT(budget_.used_bytes(), 1'000'000U);
 }
 
+TEST_F(CarryBufferTest, AnExpectedUnitArrivesInItsSpaceWithoutACopy) {
+  constexpr std::size_t kUnitBytes = 100'000;
+  std::string_view unit;
+  std::string kept;
+  const auto consume = [&](std::string_view view) -> std::size_t {
+    if (view.size() < kUnitBytes) {
+      carry_.expect(kUnitBytes);
+      return 0;
+    }
+    kept = unit = view.substr(0, kUnitBytes);
+    return kUnitBytes;
+  };
+  carry_.feed(pool_, std::string(20'000, 'a'), consume);
+  const char* const begin = carry_.view().data();
+  const std::string rest = std::string(80'000, 'b') + "next";
+  ASSERT_GE(carry_.space().size(), rest.size());
+  carry_.feed(pool_, {carry_.space().data(), rest.copy(carry_.space().data(), rest.size())},
+              consume);
+  EXPECT_TRUE(unit.data() == begin);
+  EXPECT_EQ(kept + std::string(carry_.view()), std::string(20'000, 'a') + rest);
+  EXPECT_TRUE(carry_.space().empty());
+}
+
+TEST_F(CarryBufferTest, AnAnnouncedSizeAloneTakesLittleMemory) {
+  carry_.expect(std::size_t{1} << 30);
+  carry_.append(pool_, std::string(20'000, 'a'));
+  EXPECT_LT(budget_.used_bytes(), 200'000U);
+}
+
 }  // namespace
 }  // namespace kvferry::base::carry_buffer_test
