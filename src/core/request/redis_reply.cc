@@ -17,7 +17,8 @@ namespace {
 constexpr std::string_view kCutReply =
     "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
 constexpr std::string_view kTooLargeReply =
-    "-OVERLOAD kvferry: the reply exceeds the 64 MiB limit of routes\r\n";
+    "-OVERLOAD kvferry: the reply exceeds the 64 MiB limit of routes, or its share of "
+    "memory_limit\r\n";
 constexpr std::string_view kFormatBytes = "txt:";
 
 /// Returns the first line of `reply` without its type byte and line end.
@@ -76,7 +77,8 @@ void RouteReply::refuse(std::string_view line, call::Failure failure) {
   code_ = AnswerCode::ServerError;
 }
 
-void RouteReply::take(const call::ReplyPart& part, const redis::Command& command) {
+void RouteReply::take(const call::ReplyPart& part, const redis::Command& command,
+                      base::MemoryBudget* budget) {
   if (part.is_first) {
     reset();
     is_redis_ = true;
@@ -89,11 +91,7 @@ void RouteReply::take(const call::ReplyPart& part, const redis::Command& command
   origin_ = part.origin;
   failure_ = part.failure;
   wire_code_ = part.code;
-  if (part.is_first && part.is_last) {
-    bytes_ = part.bytes;
-  } else {
-    keep_part(part.bytes);
-  }
+  add_part(part, budget);
   if (!part.is_last) {
     return;
   }
@@ -103,17 +101,6 @@ void RouteReply::take(const call::ReplyPart& part, const redis::Command& command
   }
   is_complete_ = true;
   classify_redis(command);
-}
-
-void RouteReply::keep_part(std::string_view bytes) {
-  if (is_closed_ || own_bytes_.size() + bytes.size() > kRedisReplyBytesMax) {
-    is_closed_ = true;  // The reply is dropped, and so are its later parts.
-    std::string().swap(own_bytes_);
-  } else {
-    own_bytes_.append(bytes);
-  }
-  bytes_ = own_bytes_;
-  is_own_ = true;
 }
 
 void RouteReply::classify_redis(const redis::Command& command) {

@@ -95,7 +95,7 @@ bool fits(std::string_view line, ReplyCode code, std::string_view value) {
 
 }  // namespace
 
-void RouteReply::take(const call::ReplyPart& part) {
+void RouteReply::take(const call::ReplyPart& part, base::MemoryBudget* budget) {
   if (part.is_first) {
     reset();
   }
@@ -113,17 +113,29 @@ void RouteReply::take(const call::ReplyPart& part) {
   origin_ = part.origin;
   failure_ = part.failure;
   wire_code_ = part.code;
-  if (part.is_first && part.is_last) {
-    bytes_ = part.bytes;
-  } else {
-    own_bytes_.append(part.bytes);
-    bytes_ = own_bytes_;
-    is_own_ = true;
-  }
-  if (part.is_last) {
+  add_part(part, budget);
+  if (part.is_last && is_closed_) [[unlikely]] {
+    fail(call::outcome_unknown(call::FailureKind::Overload));
+  } else if (part.is_last) {
     is_complete_ = true;
     classify();
   }
+}
+
+void RouteReply::add_counted_part(const call::ReplyPart& part, base::MemoryBudget* budget) {
+  const bool is_whole = part.is_first && part.is_last;
+  const std::size_t size = own_bytes_.size() + part.bytes.size();
+  if (budget != nullptr) {
+    budget_ = budget;
+    held_.set(*budget, size);
+  }
+  if (is_closed_ || (budget != nullptr && held_.is_full(*budget)) ||
+      (is_redis_ && !is_whole && size > kRedisReplyBytesMax)) {
+    close();
+    return;
+  }
+  is_own_ = !is_whole;
+  bytes_ = is_whole ? part.bytes : own_bytes_.append(part.bytes);
 }
 
 bool RouteReply::assign(std::string_view line, std::string_view value) {
@@ -189,6 +201,7 @@ void RouteReply::copy_from(const RouteReply& other) {
 }
 
 void RouteReply::reset() {
+  release_memory();
   forget_parts();
   bytes_ = {};
   is_own_ = false;
@@ -210,6 +223,7 @@ void RouteReply::reset() {
 }
 
 void RouteReply::close() {
+  release_memory();
   forget_parts();
   bytes_ = {};
   is_own_ = false;

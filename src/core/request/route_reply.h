@@ -14,6 +14,7 @@
 #include "core/call/call.h"
 #include "core/protocol/memcache/reply.h"
 #include "core/protocol/redis_commands/command.h"
+#include "core/request/held_replies.h"
 #include "core/request/route_request.h"
 
 namespace kvferry::request {
@@ -68,12 +69,15 @@ class RouteReply {
   RouteReply() = default;
   RouteReply(const RouteReply&) = delete;
   RouteReply& operator=(const RouteReply&) = delete;
+  ~RouteReply() { release_memory(); }
 
   /// Takes the next part. A whole reply in one part is borrowed until keep(); others are copied.
-  /// Failures leave no bytes.
-  void take(const call::ReplyPart& part);
+  /// Failures leave no bytes. A large reply counts against `budget`, which must outlive it, and
+  /// becomes a failure if it does not fit.
+  void take(const call::ReplyPart& part, base::MemoryBudget* budget = nullptr);
   /// The same for the reply to a Redis `command`. A failure keeps its error line.
-  void take(const call::ReplyPart& part, const redis::Command& command);
+  void take(const call::ReplyPart& part, const redis::Command& command,
+            base::MemoryBudget* budget = nullptr);
   /// Becomes the Redis error `line`, which reports `failure`. The line has its type byte and end.
   void refuse(std::string_view line, call::Failure failure);
   /// Becomes a reply that a script has composed from a line (with "\r\n") and a value (with its
@@ -133,7 +137,21 @@ class RouteReply {
 
  private:
   void classify();
-  void keep_part(std::string_view bytes);
+  void add_part(const call::ReplyPart& part, base::MemoryBudget* budget) {
+    if (part.is_first && part.is_last && part.bytes.size() <= HeldReplies::kStepBytes) [[likely]] {
+      bytes_ = part.bytes;
+    } else {
+      add_counted_part(part, budget);
+    }
+  }
+  /// Closes a reply that has become too large, and drops its later parts.
+  void add_counted_part(const call::ReplyPart& part, base::MemoryBudget* budget);
+  void release_memory() {
+    if (budget_ != nullptr) [[unlikely]] {
+      held_.set(*budget_, 0);
+      budget_ = nullptr;
+    }
+  }
   void classify_redis(const redis::Command& command);
   void find_redis_value();
   void classify_other_word(std::string_view line_text);
@@ -160,6 +178,8 @@ class RouteReply {
   call::ReplyOrigin origin_ = call::ReplyOrigin::Answerer;
   call::Failure failure_;
   std::string own_bytes_;
+  base::MemoryBudget* budget_ = nullptr;  // It is set while held_ counts.
+  HeldReplies held_;
 };
 
 }  // namespace kvferry::request

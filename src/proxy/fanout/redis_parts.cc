@@ -25,7 +25,8 @@ namespace {
 constexpr std::string_view kCutPartLine =
     "-UNAVAIL kvferry: connection lost after the command was sent; it may have run\r\n";
 constexpr std::string_view kTooLargeLine =
-    "-OVERLOAD kvferry: merged reply exceeds the 64 MiB limit of routes\r\n";
+    "-OVERLOAD kvferry: merged reply exceeds the 64 MiB limit of routes, or its share of "
+    "memory_limit\r\n";
 constexpr std::string_view kMisfitLine =
     "-BADREPLY kvferry: backend reply does not fit the command\r\n";
 
@@ -64,7 +65,7 @@ RedisParts& RedisParts::acquire(call::CallPool& calls, Call& call, const redis::
   parts.calls_ = &calls;
   parts.call_ = &call;
   parts.command_ = &command;
-  parts.kept_bytes_ = 0;
+  parts.is_too_large_ = false;
   parts.errors_ = errors;
   parts.failures_.clear();
   return parts;
@@ -162,13 +163,15 @@ void RedisParts::count_down() {
 
 Flow RedisParts::on_reply(Call& call, const ReplyPart& part) {
   std::string& reply = replies_[call.owner_index];
-  kept_bytes_ += part.bytes.size();
+  is_too_large_ = is_too_large_ || held_.bytes() + part.bytes.size() > kPartsBytesMax ||
+                  held_.is_full(calls_->budget());
   if (part.is_broken) {
     reply = part.bytes.empty() ? kCutPartLine : part.bytes;
-  } else if (kept_bytes_ > kPartsBytesMax) {
+  } else if (is_too_large_) {
     reply = kTooLargeLine;
   } else {
     reply += part.bytes;
+    held_.set(calls_->budget(), held_.bytes() + part.bytes.size());
   }
   if (part.failure) [[unlikely]] {
     failures_.resize(replies().size());
@@ -184,12 +187,13 @@ Flow RedisParts::on_reply(Call& call, const ReplyPart& part) {
 void RedisParts::finish() {
   std::string& reply = text_;
   FailureKind kind = FailureKind::None;
-  if (kept_bytes_ > kPartsBytesMax) {
+  if (is_too_large_) {
     reply = kTooLargeLine;
     kind = FailureKind::Overload;
   } else if (!merge(reply)) {
     kind = compose_error(reply);
   }
+  held_.set(calls_->budget(), 0);
   // If no part has failed, all have run, so an error of the merge leaves the outcome unknown.
   const call::Failure failure =
       failures_.empty() ? call::outcome_unknown(kind) : merged_failure(kind, failures_);
@@ -240,7 +244,7 @@ bool RedisParts::merge_by_key(std::string& merged) {
     }
   }
   merged = resp::LengthLine('*', words_.size()).text();
-  merged.reserve(merged.size() + kept_bytes_);
+  merged.reserve(merged.size() + held_.bytes());
   for (const std::string_view element : words_) {
     merged += element;
   }

@@ -23,6 +23,7 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/protocol/redis_commands/request.h"
+#include "core/request/held_replies.h"
 
 namespace kvferry::fanout {
 
@@ -109,7 +110,8 @@ class RedisParts final : public call::ReplySink {
   std::vector<std::string_view> words_;
   std::string text_;
   std::size_t left_ = 0;  // Ways that have not answered; one more while sending.
-  std::size_t kept_bytes_ = 0;
+  request::HeldReplies held_;
+  bool is_too_large_ = false;
   Errors errors_ = Errors::Counted;
 };
 

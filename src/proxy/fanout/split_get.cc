@@ -18,6 +18,11 @@ namespace {
 constexpr std::string_view kCutLine = "SERVER_ERROR backend failure\r\n";
 constexpr std::string_view kKeyTooLongLine = "CLIENT_ERROR key too long\r\n";
 constexpr std::string_view kMalformedLine = "CLIENT_ERROR malformed request\r\n";
+constexpr std::string_view kNoRoomLine =
+    "SERVER_ERROR kvferry: the reply does not fit in this client's share of memory_limit; ask for "
+    "fewer values at once\r\n";
+/// A reply of up to this size is delivered whole.
+constexpr std::size_t kWholeReplyBytesMax = std::size_t{2} << 20;
 
 /// Returns the text before the first key.
 std::string_view head_of_get(const memcache::Request& request) {
@@ -25,10 +30,9 @@ std::string_view head_of_get(const memcache::Request& request) {
                              static_cast<std::size_t>(request.keys.data() - request.line.data()));
 }
 
-/// Returns how much of a waiting reply counts against the memory limit. Small replies are spared
-/// the cost of the shared counter.
-std::size_t charge_for_part(std::string_view reply) {
-  return reply.size() < call::kStreamBytesMin ? 0 : reply.size();
+std::string_view without_end(std::string_view reply) {
+  reply.remove_suffix(reply.ends_with(memcache::kEndLine) ? memcache::kEndLine.size() : 0);
+  return reply;
 }
 
 }  // namespace
@@ -79,13 +83,62 @@ void SplitGet::advance() {
   if (std::exchange(is_sending_, true)) {
     return;
   }
-  while (next_part_ < parts_.size() && inflight_ < window_keys_) {
+  while (!is_paused_) {
+    if (pass_next()) {
+      continue;
+    }
+    if (next_part_ == parts_.size() || inflight_ >= window_keys_) {
+      break;
+    }
     send_next();
   }
   is_sending_ = false;
-  if (inflight_ == 0) {
+  if (inflight_ == 0 && !is_paused_) {
     finish();
   }
+}
+
+bool SplitGet::pass_next() {
+  if ((!has_begun_ && held_.bytes() <= kWholeReplyBytesMax) || passed_parts_ == parts_.size()) {
+    return false;
+  }
+  Part& part = parts_[passed_parts_];
+  if (!part.is_done || (form_ == ErrorForm::Whole && memcache::is_error(part.code))) {
+    return false;
+  }
+  ++passed_parts_;
+  const std::string bytes = std::exchange(part.bytes, {});
+  held_.set(calls_.budget(), held_.bytes() - bytes.size());
+  if (!is_discarding_ && !without_end(bytes).empty()) {
+    call_.source = this;
+    call_.is_half_done = next_part_ != parts_.size();
+    const Flow flow = call_.sink->on_reply(call_, {.bytes = without_end(bytes),
+                                                   .code = ReplyCode::Value,
+                                                   .is_first = !std::exchange(has_begun_, true),
+                                                   .is_last = false});
+    is_paused_ = flow == Flow::Pause && !is_discarding_;
+  }
+  return true;
+}
+
+void SplitGet::resume(Call& /*call*/) {
+  is_paused_ = false;
+  advance();
+}
+
+void SplitGet::discard(Call& call) {
+  is_discarding_ = true;
+  resume(call);
+}
+
+void SplitGet::complete(Part& part) {
+  if (held_.is_full(calls_.budget()) && part.bytes.size() > kNoRoomLine.size()) {
+    std::string(kNoRoomLine).swap(part.bytes);
+    part.code = ReplyCode::ServerError;
+    part.failure = call::outcome_unknown(call::FailureKind::Overload);
+  }
+  part.is_done = true;
+  held_.set(calls_.budget(), held_.bytes() + part.bytes.size());
 }
 
 void SplitGet::send_next() {
@@ -93,6 +146,7 @@ void SplitGet::send_next() {
   const std::string_view key = keys_.next();
   if (key.size() > memcache::kKeyBytesMax) {
     parts_[index].bytes = kKeyTooLongLine;
+    complete(parts_[index]);
     return;
   }
   line_.resize(head_bytes_);
@@ -123,9 +177,7 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
   }
   part.failure = reply.failure;
   if (reply.is_last) {
-    if (const std::size_t charge = charge_for_part(part.bytes); charge != 0) [[unlikely]] {
-      calls_.budget().charge(charge);
-    }
+    complete(part);
     calls_.release(call);
     --inflight_;
     advance();
@@ -134,10 +186,8 @@ Flow SplitGet::on_reply(Call& call, const ReplyPart& reply) {
 }
 
 void SplitGet::finish() {
-  std::size_t bytes = memcache::kEndLine.size();
   call::FailureKind kind = call::FailureKind::None;
   for (const Part& part : parts_) {
-    bytes += part.bytes.size();
     if (part.failure && kind == call::FailureKind::None) [[unlikely]] {
       kind = part.failure.kind;
     }
@@ -148,29 +198,24 @@ void SplitGet::finish() {
                           : parts_.end();
   const bool is_error = failed != parts_.end();
   std::string whole = is_error ? failed->bytes : std::string();
-  whole.reserve(is_error ? 0 : bytes);
-  for (Part& part : parts_) {
-    std::string_view text = part.bytes;
-    if (text.ends_with(memcache::kEndLine)) {
-      text.remove_suffix(memcache::kEndLine.size());
+  ReplyCode code = is_error ? failed->code : ReplyCode::Value;
+  if (!is_error) {
+    whole.reserve(held_.bytes() + memcache::kEndLine.size());
+    for (const Part& part : parts_) {
+      whole.append(without_end(part.bytes));
     }
-    whole.append(is_error ? std::string_view() : text);
-    if (const std::size_t charge = charge_for_part(part.bytes); charge != 0) [[unlikely]] {
-      std::string().swap(part.bytes);
-      calls_.budget().release(charge);
-    }
+    code = whole.empty() && !has_begun_ ? ReplyCode::End : code;
+    whole.append(memcache::kEndLine);
   }
-  const ReplyCode code = is_error        ? failed->code
-                         : whole.empty() ? ReplyCode::End
-                                         : ReplyCode::Value;
-  whole.append(is_error ? std::string_view() : memcache::kEndLine);
+  held_.set(calls_.budget(), 0);
   Call& call = call_;
+  const bool is_first = !has_begun_;
   // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): see make().
   delete this;
   call.sink->on_reply(
       call,
       ReplyPart{
-          .bytes = whole, .code = code, .is_first = true, .is_last = true, .failure = failure});
+          .bytes = whole, .code = code, .is_first = is_first, .is_last = true, .failure = failure});
 }
 
 }  // namespace kvferry::fanout

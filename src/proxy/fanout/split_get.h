@@ -6,6 +6,8 @@
 // failed part contributes its line and one END follows.
 //
 // By default call::kGetWindowKeys parts are in flight. Each reply makes room for the next key.
+// A large reply is passed on while it arrives, and an error then follows the values before it. A
+// route cannot be paused, so a part fails if too much is waiting for a slow client or server.
 //
 // Source:    docs/commands.md, "Multi-key gets".
 // Lifetime:  It owns itself until the last part is answered.
@@ -21,10 +23,11 @@
 #include "core/call/target.h"
 #include "core/call/wide_get.h"
 #include "core/protocol/memcache/token_walker.h"
+#include "core/request/held_replies.h"
 
 namespace kvferry::fanout {
 
-class SplitGet final : public call::ReplySink {
+class SplitGet final : public call::ReplySink, private call::ReplySource {
  public:
   /// The maximum length of the text before the first key: a command and its exptime, or spaces.
   static constexpr std::size_t kHeadBytesMax = 20;
@@ -49,7 +52,12 @@ class SplitGet final : public call::ReplySink {
     std::string bytes;
     call::Failure failure;
     memcache::ReplyCode code = memcache::ReplyCode::ClientError;
+    bool is_done = false;
   };
+
+  // call::ReplySource
+  void resume(call::Call& call) override;
+  void discard(call::Call& call) override;
 
   SplitGet(call::CallPool& calls, call::Call& call, const memcache::Request& request,
            call::Target& target, std::unique_ptr<call::Target> owned_target);
@@ -59,6 +67,9 @@ class SplitGet final : public call::ReplySink {
   /// Fills the window, and finishes when no part is left. This object may be gone afterwards.
   void advance();
   void send_next();
+  void complete(Part& part);
+  /// Passes on the next part of a large reply, if it can.
+  bool pass_next();
   void finish();
 
   call::CallPool& calls_;
@@ -74,6 +85,11 @@ class SplitGet final : public call::ReplySink {
   std::uint32_t window_keys_ = call::kGetWindowKeys;
   std::uint32_t next_part_ = 0;
   std::uint32_t inflight_ = 0;
+  std::uint32_t passed_parts_ = 0;
+  request::HeldReplies held_;  // The complete parts that have not been passed on.
+  bool has_begun_ = false;
+  bool is_paused_ = false;
+  bool is_discarding_ = false;
   ErrorForm form_ = ErrorForm::Whole;
   bool is_sending_ = false;  // advance() is on the stack and sees replies that arrive meanwhile.
 };

@@ -138,9 +138,9 @@ void Context::send_other(std::uint32_t index) {
 Flow Context::on_reply(Call& call, const ReplyPart& part) {
   Handle& handle = at(call.owner_index);
   if (handle.is_redis) [[unlikely]] {
-    handle.reply.take(part, redis::command(call.redis_command));
+    handle.reply.take(part, redis::command(call.redis_command), &calls_.budget());
   } else {
-    handle.reply.take(part);
+    handle.reply.take(part, &calls_.budget());
   }
   if (!part.is_last) {
     return Flow::Continue;

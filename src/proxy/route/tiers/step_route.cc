@@ -99,9 +99,9 @@ void StepRun::keep(std::size_t bytes) {
 call::Flow StepRun::on_reply(call::Call& call, const call::ReplyPart& part) {
   request::RouteReply& into = reply(call.owner_index);
   if (request_.is_redis()) {
-    into.take(part, redis::command(call.redis_command));
+    into.take(part, redis::command(call.redis_command), &setup().calls.budget());
   } else {
-    into.take(part);
+    into.take(part, &setup().calls.budget());
   }
   if (part.is_last) {
     into.keep();
