@@ -105,7 +105,7 @@ enum class Transactions : std::uint8_t { Buffered, Session, Off };
 /// The mode and limits of MULTI and WATCH.
 struct TransactionConfig {
   Transactions mode = Transactions::Buffered;
-  std::uint32_t commands_max = 10'000;
+  std::uint32_t commands_max = 100'000'000;
   std::uint64_t bytes_max = std::uint64_t{64} << 20;
   base::Millis timeout{60'000};  // 0: never.
 

@@ -114,7 +114,7 @@ constexpr Key<Pool> kLinkKeys[] = {
       .least = 1,
       .most = kHourMillis,
       .default_text = "10s",
-      .doc = "Time that a client that does not read may block a server connection."},
+      .doc = "Time after which a client that reads nothing of a large reply is closed."},
      kOptionField<&backend::PoolOptions::slow_client_timeout>},
     {{.name = "error_detail",
       .type = ValueType::Enum,

@@ -70,7 +70,6 @@ std::optional<std::uint64_t> parse_statm_resident(std::string_view text,
 ProcessUsage read_process_usage() {
   ProcessUsage usage;
   read_memory_sizes(usage);
-  usage.open_descriptors = count_open_descriptors();
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) == 0) {
     usage.descriptors_max = limit.rlim_cur;
@@ -80,6 +79,12 @@ ProcessUsage read_process_usage() {
     usage.cpu_user = duration_of(spent.ru_utime);
     usage.cpu_system = duration_of(spent.ru_stime);
   }
+  return usage;
+}
+
+ProcessUsage read_process_usage_with_descriptors() {
+  ProcessUsage usage = read_process_usage();
+  usage.open_descriptors = count_open_descriptors();
   return usage;
 }
 

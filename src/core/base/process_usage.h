@@ -1,7 +1,7 @@
 // These functions read the process's resource usage from the kernel.
 //
 // Source: proc(5) for /proc/self/statm and /proc/self/fd, getrusage(2) and getrlimit(2).
-// Threads: any thread but a worker, because they read files.
+// Threads: any, but a worker must not count descriptors.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,10 @@ struct ProcessUsage {
   Micros cpu_system{0};
 };
 
+/// Leaves open_descriptors at 0.
 ProcessUsage read_process_usage();
+/// Also counts the descriptors, which takes time in proportion to their number.
+ProcessUsage read_process_usage_with_descriptors();
 
 /// Returns the resident size from the text of statm, whose second number counts pages.
 std::optional<std::uint64_t> parse_statm_resident(std::string_view text,

@@ -33,7 +33,7 @@ enum class TransactionMode : std::uint8_t {
 
 struct TransactionOptions {
   TransactionMode mode = TransactionMode::Buffered;
-  std::uint32_t commands_max = 10'000;
+  std::uint32_t commands_max = 100'000'000;
   std::uint64_t bytes_max = std::uint64_t{64} << 20;  // For its commands, and for WATCH requests.
   std::string_view bytes_setting = "txn_max_bytes";   // What sets bytes_max, for errors.
   /// Queued commands and watches are dropped when the client is idle for this long, if it is set.

@@ -73,7 +73,7 @@ struct ItemList {
   base::WallOffset offset;
 
   void on_item(const store::ItemView& item) {
-    if (left == 0) {
+    if (left == 0 || !base::is_short_name(item.key)) {
       return;
     }
     --left;
@@ -362,7 +362,7 @@ void answer_cachedump(const StatsSources& sources, std::string_view words, std::
   }
   if (number == local::kOnlyClass) {
     ItemList list{out, limit == 0 ? kCachedumpBytesMax : limit, sources.store.wall_offset()};
-    store::WalkPlace place;
+    store::WalkPlace place{.database = 0};
     while (
         list.left > 0 && out.size() < kCachedumpBytesMax &&
         sources.store.walk(place, sources.now, store::ItemVisitor::to<&ItemList::on_item>(&list))) {

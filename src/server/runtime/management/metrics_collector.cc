@@ -172,7 +172,7 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
           static_cast<std::uint64_t>((control.loop->now() - started_) / base::Seconds(1)),
       .workers = sources_.workers.count(),
       .is_draining = sources_.status.is_draining,
-      .usage = base::read_process_usage(),
+      .usage = base::read_process_usage_with_descriptors(),
       .memory_used_bytes = control.budget->used_bytes(),
       .memory_limit_bytes = control.budget->limit_bytes(),
       .config_version = sources_.plans.version(),

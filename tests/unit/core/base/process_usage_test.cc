@@ -23,20 +23,20 @@ TEST(ProcessUsage, RefusesTextThatIsNotStatm) {
 
 TEST(ProcessUsage, ResidentBytesGrowWithMemoryThatIsTouched) {
   constexpr std::size_t kBytes = std::size_t{64} << 20;
-  const ProcessUsage before = read_process_usage();
+  const ProcessUsage before = read_process_usage_with_descriptors();
   std::vector<char> memory(kBytes);
   std::memset(memory.data(), 1, memory.size());
-  const ProcessUsage after = read_process_usage();
+  const ProcessUsage after = read_process_usage_with_descriptors();
   EXPECT_EQ(memory[kBytes / 2], 1);
   EXPECT_GT(before.resident_bytes, 0U);
   EXPECT_GE(after.resident_bytes, before.resident_bytes + kBytes / 2);
 }
 
 TEST(ProcessUsage, CountsDescriptors) {
-  const ProcessUsage before = read_process_usage();
+  const ProcessUsage before = read_process_usage_with_descriptors();
   const int extra = dup(STDERR_FILENO);
   ASSERT_GE(extra, 0);
-  const ProcessUsage after = read_process_usage();
+  const ProcessUsage after = read_process_usage_with_descriptors();
   close(extra);
   EXPECT_EQ(after.open_descriptors, before.open_descriptors + 1);
   EXPECT_GT(after.descriptors_max, after.open_descriptors);
