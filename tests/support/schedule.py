@@ -16,6 +16,7 @@ ON_BOTH_ENGINES = {
     "test_lua_tls", "test_redis_tls", "test_tls",
     # Back-pressure
     "test_big_values", "test_clients_behave_badly", "test_redis_slow_reader", "test_stalled_uploads",
+    "test_downloads", "test_value_sizes",
     # Upgrades and restarts
     "test_restart", "test_takeover", "test_client_max_age",
 }

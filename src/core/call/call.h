@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <span>
 #include <string_view>
 
 #include "core/base/byte_chain.h"
@@ -63,7 +64,7 @@ struct ReplyPart {
   /// must abort its own stream. Any other sink sends `bytes`, or its own error if they are empty.
   bool is_broken = false;
   /// The rest of the reply is in memory and cannot be truncated, so the sink may forward this part
-  /// at once, however small it is.
+  /// at once, however small it is. A pause then delays no other client.
   bool is_sure = false;
   ReplyOrigin origin = ReplyOrigin::Answerer;
   /// Set when kvferry made this part because the backend's reply is missing or incomplete. A relay
@@ -78,6 +79,11 @@ class ReplySink {
   /// Takes the next part of the reply to `call`. After the last part the target no longer refers to
   /// the call.
   virtual Flow on_reply(Call& call, const ReplyPart& part) = 0;
+  /// Offers the next bytes of a reply with values where they lie, which saves joining them. If the
+  /// sink takes them, they count as a part, and the last part, which may be empty, must follow.
+  virtual bool take_runs(Call& /*call*/, std::span<const std::string_view> /*runs*/) {
+    return false;
+  }
   /// Prefetches the memory that on_reply() will soon need for `call`.
   virtual void prefetch(const Call& /*call*/) const {}
   /// Reports that the paused reply to `call` blocks other calls. The sink must resume or discard
@@ -131,8 +137,7 @@ inline constexpr std::size_t kStreamBytesMin = std::size_t{64} * 1024;
 /// must have no other request outstanding meanwhile; sessions and targets both rely on that.
 inline constexpr std::size_t kApartBytesMin = std::size_t{1} << 20;
 
-/// A session buffers at most this much of its replies to avoid head-of-line blocking of other
-/// clients. See ReplySink::on_blocked().
+/// A merge buffers at most this much of a reply that blocks other clients. See on_blocked().
 inline constexpr std::size_t kSpillBytesMax = std::size_t{8} << 20;
 
 /// How much of a reply the client has asked not to see.
@@ -257,9 +262,15 @@ struct Call {
 static_assert(sizeof(Call) == 288, "one is initialized for every request");
 
 /// Answers `call` with one whole reply.
-inline Flow answer(Call& call, std::string_view bytes, memcache::ReplyCode code) {
+[[gnu::always_inline]] inline Flow answer(Call& call, std::string_view bytes,
+                                          memcache::ReplyCode code) {
   return call.sink->on_reply(
       call, ReplyPart{.bytes = bytes, .code = code, .is_first = true, .is_last = true});
+}
+
+/// Ends a reply whose bytes ReplySink::take_runs() has taken.
+inline void end_runs(Call& call, memcache::ReplyCode code) {
+  call.sink->on_reply(call, {.bytes = {}, .code = code, .is_first = false, .is_last = true});
 }
 
 /// Answers `call` with `error`, a whole error reply in the client's protocol that reports
@@ -277,7 +288,7 @@ class CallPool {
  public:
   /// `budget` must outlive the pool. Every call must be released before the pool is destroyed.
   explicit CallPool(base::MemoryBudget& budget) : pool_(sizeof(Call), budget), budget_(budget) {}
-  Call& acquire() noexcept {
+  [[gnu::always_inline]] Call& acquire() noexcept {
     Call& call = *new (pool_.acquire()) Call;
     base::prefetch(pool_.next_free(), sizeof(Call));  // Requests arrive in batches.
     return call;

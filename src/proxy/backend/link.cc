@@ -470,14 +470,16 @@ Flow Link::on_body(Call& call, std::string_view bytes, bool is_last) {
   KVF_DCHECK(&call == upload_);
   call.sent_at_ms = now_ms();
   stats_.bytes_sent.add(bytes.size());
-  write(bytes);
+  if (output_ == &held_) {
+    held_.append_output(loop_.blocks(), bytes);
+  } else {
+    stream_->write_through({&bytes, 1});
+  }
+  written_ += bytes.size();
   call.written_to = written_;
   if (written_ - answered_to_ > kUploadKeptBytesMax) {
     kept_from_ += kept_.size();
     kept_.clear();
-  }
-  if (phase() == Phase::Up) {
-    stream_->mark_dirty();
   }
   if (is_last) {
     upload_ = nullptr;

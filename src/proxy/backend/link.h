@@ -28,6 +28,8 @@
 // Threads:  one worker.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -206,6 +208,9 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   // net::StreamHandler
   void on_connected() override;
   void on_data(std::string_view bytes) override;
+  std::span<char> input_space(std::span<char> scratch) override {
+    return is_in_reply_ ? scratch : scratch.first(net::kReceiveBytes);
+  }
   void on_end() override;
   void on_closed(int error) override;
   void on_drained() override;
@@ -307,8 +312,6 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
 
   // link_blocked.cc
   void on_stalled();
-  /// Whether calls of other sessions wait behind the front call.
-  bool is_blocking_others() const;
   void ask_elsewhere();
 
   // link_timers.cc
@@ -368,11 +371,17 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   call::Call* upload_ = nullptr;      // The call whose body is being sent.
 };
 
-/// A paused link is reported as stalled after this.
+/// A paused link is reported as stalled once its front call is this old, and then at this interval.
 inline constexpr base::Millis kStallNotice{200};
-/// The same for a Redis link that has stalled before, where several clients that do not read may be
-/// queued one behind the other.
-inline constexpr base::Millis kRepeatedStallNotice{20};
+inline constexpr base::Millis kStallNoticeMin{10};
+/// Returns how long a pause of `call` may last. The time counts from the request, because others
+/// would wait without end behind a reader that pauses often but briefly, or behind several readers.
+inline base::Millis time_to_stall(const call::Call& call, base::SteadyTime now) {
+  return std::max(kStallNoticeMin,
+                  std::chrono::ceil<base::Millis>(call.origin.started + kStallNotice - now));
+}
+/// Whether calls of other sessions wait behind `front` on its link.
+bool is_blocking_others(const call::Call& front);
 /// The client of a streamed request is paused once this many of its bytes are unsent.
 inline constexpr std::size_t kUploadWindowBytes = std::size_t{256} * 1024;
 /// A longer request on an exclusive link is not kept, so it cannot follow a redirect.

@@ -34,20 +34,19 @@ void Link::on_stalled() {
   host_.on_link_stalled(*this);
   loop_.timers().arm(timer_, loop_.now() + kStallNotice);
   is_timed_ = false;  // From now on, the link's latency reflects a slow client, not the server.
-  if (is_blocking_others()) {
+  if (is_blocking_others(*calls_.front())) {
     ask_elsewhere();
   }
   for (Call* call = calls_.front(); call != nullptr; call = call->next_at_target) {
     // Restart the timeout, because the client caused this delay, not the server.
     call->sent_at_ms = now_ms();
   }
-  if (is_blocking_others()) {
+  if (is_blocking_others(*calls_.front())) {
     calls_.front()->sink->on_blocked(*calls_.front());
   }
 }
 
-bool Link::is_blocking_others() const {
-  const Call& front = *calls_.front();
+bool is_blocking_others(const Call& front) {
   for (const Call* call = front.next_at_target; call != nullptr; call = call->next_at_target) {
     if (call->origin.client != front.origin.client) {
       return true;

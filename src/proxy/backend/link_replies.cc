@@ -187,6 +187,9 @@ void Link::hand_over(Call& call, const ReplyChunk& chunk, std::string_view bytes
 /// Passes on a part of a reply that is not its last.
 void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bool is_first) {
   call.sent_at_ms = now_ms();  // Progress pushes the deadline back.
+  if (bytes.size() >= net::kDirectBytesMin) {
+    stream_->expect_large_input();
+  }
   if (is_discarding_) {
     return;
   }
@@ -195,8 +198,7 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
   if (flow == Flow::Pause && phase() == Phase::Up) {
     obstacles_ |= kPaused;
     stream_->pause_reading();
-    const bool has_stalled = resp_ != nullptr && use_ == Use::Shared && !is_timed_;
-    loop_.timers().arm(timer_, loop_.now() + (has_stalled ? kRepeatedStallNotice : kStallNotice));
+    loop_.timers().arm(timer_, loop_.now() + time_to_stall(call, loop_.now()));
   }
 }
 

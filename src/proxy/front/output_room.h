@@ -26,8 +26,9 @@ inline constexpr std::size_t kOutputRoomBytesMax = std::size_t{256} << 20;
 /// While more than this part of the memory limit is in use, every client has only its window. The
 /// rest of the limit thus stays free for clients that read, however many others do not.
 inline constexpr std::size_t kRoomMemoryPercent = 50;
-/// Up to this part of the limit, replies that were already requested are still buffered.
-inline constexpr std::size_t kSpillMemoryPercent = 75;
+/// Up to this part of the limit, a reply is still buffered if other clients wait behind it. From
+/// three quarters on, their large merges would fail.
+inline constexpr std::size_t kSpillMemoryPercent = 70;
 
 class OutputRoom {
  public:

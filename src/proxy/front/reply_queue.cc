@@ -3,11 +3,22 @@
 #include <limits>
 #include <utility>
 
+#include "core/net/socket.h"
+
 namespace kvferry::front {
 
 using call::Call;
 using call::Flow;
 using call::ReplyPart;
+
+namespace {
+
+constexpr std::size_t kWholePercent = 100;
+/// This is a little more than a quarter of the limit for the output, and one for early replies.
+constexpr std::size_t kHoardPercent = 55;
+constexpr int kChecksPerStallTimeout = 8;
+
+}  // namespace
 
 void ReplyQueue::add_answer(std::string_view bytes) {
   if (queue_.empty()) {
@@ -53,15 +64,15 @@ void ReplyQueue::arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
   loop.timers().arm(*timer, loop.now() + delay);
 }
 
-/// Returns true if the client's unread output exceeds half of the memory limit. Pausing cannot
-/// prevent that for replies that arrive in one part, such as those of other nodes.
-bool ReplyQueue::hoards_memory() const {
-  const std::size_t unread = stream_->output_bytes();
+/// Returns true if the client's unread replies exceed both of its shares. Pausing cannot
+/// prevent that for replies that arrive in one part, such as those of routes and other nodes.
+[[gnu::always_inline]] inline bool ReplyQueue::hoards_memory() const {
+  const std::size_t unread = stream_->output_bytes() + early_bytes_;
   if (unread <= 2 * call::kSpillBytesMax) [[likely]] {
     return false;
   }
   const std::size_t limit = service_.context_.budget.limit_bytes();
-  return limit != 0 && unread > limit / 2;
+  return limit != 0 && unread > limit / kWholePercent * kHoardPercent;
 }
 
 /// Returns true if the replies that wait behind an earlier one use too much memory. Each has its
@@ -71,40 +82,56 @@ bool ReplyQueue::hoards_early_replies() const {
   if (early_bytes_ == 0) [[likely]] {
     return false;
   }
-  const bool is_short =
-      is_redis_ ? is_memory_above(kSpillMemoryPercent) : service_.context_.budget.is_exhausted();
-  return early_bytes_ > (is_short ? service_.options_.reply_buffer_bytes : output_bytes_max());
+  return early_bytes_ > service_.options_.reply_buffer_bytes &&
+         !is_within_share(early_bytes_, kSpillMemoryPercent);
 }
 
-/// A Redis client with more of its pipeline waiting may not read before it has sent all of it.
-/// Its replies are buffered at once, because a pause would block the other clients of the link.
-bool ReplyQueue::starts_spilling() {
-  if (!is_redis_ || !owner_.input().has_unparsed_bytes ||
-      stream_->output_bytes() > spill_bytes_max()) {
+/// Decides for the oldest call's reply.
+bool ReplyQueue::must_pause(bool is_in_memory) const {
+  if (is_closed_ || !is_out_of_room()) {
     return false;
   }
-  is_spilling_ = true;
+  return (is_in_memory && !is_spilling_) ||
+         !is_within_share(stream_->output_bytes(),
+                          is_spilling_ ? kSpillMemoryPercent : kRoomMemoryPercent);
+}
+
+bool ReplyQueue::take_runs(Call& call, std::span<const std::string_view> runs) {
+  if (is_closed_ || &call != queue_.front() || call.quiet != call::Quiet::No || is_out_of_room()) {
+    return false;
+  }
+  pass_stash_whole(call);
+  for (const std::string_view run : runs) {
+    service_.stats_->bytes_sent.add(run.size());
+  }
+  stream_->write_through(runs);
   return true;
 }
 
 Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
   const bool is_shown = !is_closed_ && !call.is_hidden;
   if (!part.is_last) {
-    if (is_shown && !call.is_passed && !part.is_sure) {
+    if (is_shown && !call.is_passed && !part.is_sure &&
+        call.stash.size() + part.bytes.size() < call::kStreamBytesMin) {
       keep(call, part.bytes);
-      pass_stash(call);
     } else if (is_shown) {
       pass_stash_whole(call);
       write(part.bytes);
     }
-    if (!is_closed_ && stream_->output_bytes() > output_window() && !starts_spilling()) {
-      call.is_paused = true;
-      owner_.on_reply_paused(call, true);
-      arm_stall_timer();
-      watch_output();
-      return Flow::Pause;
+    if (is_closed_ || !is_out_of_room()) {
+      return Flow::Continue;
     }
-    return Flow::Continue;
+    if (stall_timer_ == nullptr) {
+      arm_stall_timer();
+    }
+    const bool pauses = must_pause(part.is_sure);
+    if (pauses) {
+      call.is_paused = true;
+      owner_.on_reply_paused(call);
+      watch_output();
+    }
+    owner_.on_output_grown();
+    return pauses ? Flow::Pause : Flow::Continue;
   }
   if (part.is_broken && is_shown &&
       (call.is_passed || (part.bytes.starts_with("-UNBLOCKED") && owner_.input().is_draining))) {
@@ -116,7 +143,7 @@ Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
   }
   if (is_shown && hoards_memory()) [[unlikely]] {
     pop_front();
-    on_stalled();
+    owner_.on_stalled();
     return Flow::Continue;
   }
   if (is_shown) {
@@ -150,11 +177,14 @@ Flow ReplyQueue::on_early_reply(Call& call, const ReplyPart& part) {
     call.is_done = true;
     call.is_paused = false;  // Its source no longer refers to the call.
     early_bytes_ += call.stash.size();
+    if (early_bytes_ > call::kSpillBytesMax && is_shown && hoards_memory()) [[unlikely]] {
+      owner_.on_stalled();
+    }
   } else if (hoards_early_replies() ||
-             call.stash.size() >
-                 (is_spilling_ ? spill_bytes_max() : service_.options_.reply_buffer_bytes)) {
+             (call.stash.size() > service_.options_.reply_buffer_bytes &&
+              !(is_spilling_ && is_within_share(call.stash.size(), kSpillMemoryPercent)))) {
     call.is_paused = true;
-    owner_.on_reply_paused(call, false);
+    owner_.on_reply_paused(call);
     return Flow::Pause;
   }
   return Flow::Continue;
@@ -166,16 +196,16 @@ void ReplyQueue::on_blocked(Call& call) {
   }
   if (&call != queue_.front()) {
     if (hoards_early_replies()) {
-      on_stalled();  // It has used its buffer share, and the wait for earlier replies is unbounded.
+      owner_.on_stalled();  // It has used its buffer share, and the wait for earlier replies is
+                            // unbounded.
       return;
     }
     // The reply waits for earlier ones and not for the client, so buffer more of it, up to a limit.
-    if (call.stash.size() > spill_bytes_max()) {
+    if (!is_within_share(call.stash.size(), kSpillMemoryPercent)) {
       return;
     }
-  } else if (stream_->output_bytes() > spill_bytes_max() ||
-             service_.context_.budget.is_exhausted()) {
-    on_stalled();
+  } else if (!is_within_share(stream_->output_bytes(), kSpillMemoryPercent)) {
+    owner_.on_stalled();
     return;
   }
   is_spilling_ = true;
@@ -231,7 +261,7 @@ void ReplyQueue::resume_front() {
   if (call == nullptr || !call->is_paused) {
     return;
   }
-  if (!is_closed_ && stream_->output_bytes() > output_window()) {
+  if (must_pause(false)) {
     // The reply now waits for the client to read, so the stall timeout starts.
     if (stall_timer_ == nullptr) {
       arm_stall_timer();
@@ -243,7 +273,28 @@ void ReplyQueue::resume_front() {
 }
 
 void ReplyQueue::arm_stall_timer() {
-  arm<&ReplyQueue::on_stalled>(stall_timer_, service_.options_.stall_timeout);
+  stalled_checks_ = 0;
+  schedule_stall_check();
+}
+
+void ReplyQueue::schedule_stall_check() {
+  const base::Millis timeout = service_.options_.stall_timeout;
+  arm<&ReplyQueue::on_stall_check>(
+      stall_timer_, (timeout + base::Millis(kChecksPerStallTimeout - 1)) / kChecksPerStallTimeout);
+}
+
+/// The kernel's queue counts too, because a slow client may need longer than the timeout to make
+/// room for the next send.
+void ReplyQueue::on_stall_check() {
+  const auto unread =
+      static_cast<std::uint32_t>(stream_->output_bytes() + net::unsent_bytes(stream_->fd()));
+  if (std::exchange(unread_at_check_, unread) != unread) {
+    arm_stall_timer();
+  } else if (++stalled_checks_ < kChecksPerStallTimeout) {
+    schedule_stall_check();
+  } else {
+    owner_.on_stalled();
+  }
 }
 
 /// The `owner_index` of a call that only buffers pushed messages behind a partly sent reply.
@@ -321,20 +372,10 @@ std::size_t ReplyQueue::output_bytes_max() const {
   return limit == 0 ? kOutputRoomBytesMax : std::min(kOutputRoomBytesMax, limit / 4);
 }
 
-/// Returns how much output a client may buffer so that it does not block a shared link. Redis
-/// clients get more, because their values are large and a Redis server buffers whole replies too.
-std::size_t ReplyQueue::spill_bytes_max() const {
-  if (!is_redis_) {
-    return call::kSpillBytesMax;
-  }
-  return is_memory_above(kSpillMemoryPercent) ? kOutputWindowBytes
-                                              : std::max(call::kSpillBytesMax, output_bytes_max());
-}
-
 bool ReplyQueue::is_memory_above(std::size_t percent) const {
-  constexpr std::size_t kWhole = 100;
   const base::MemoryBudget& budget = service_.context_.budget;
-  return budget.limit_bytes() != 0 && budget.used_bytes() > budget.limit_bytes() / kWhole * percent;
+  return budget.limit_bytes() != 0 &&
+         budget.used_bytes() > budget.limit_bytes() / kWholePercent * percent;
 }
 
 void ReplyQueue::discard_all() {

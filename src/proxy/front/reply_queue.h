@@ -1,5 +1,7 @@
-// ReplyQueue: the outstanding calls of one session. It writes their replies in request order, and
-// pauses a reply's source while the client does not read.
+// ReplyQueue: the outstanding calls of one session. It writes their replies in request order.
+//
+// A reply from a server is buffered within the client's share of the memory, because a pause would
+// delay the other clients of that connection. A reply that is already in memory is paused instead.
 //
 // Lifetime: The arguments of the constructor must outlive it. A call into its ReplyOwner may
 // destroy it. Threads:  It is used on one worker.
@@ -9,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 
 #include "core/base/intrusive_list.h"
@@ -20,7 +23,7 @@
 
 namespace kvferry::front {
 
-/// With this much unsent output, a client's requests wait and a streamed reply is paused.
+/// With this much unsent output, a client's requests wait and a reply from memory is paused.
 inline constexpr std::size_t kOutputWindowBytes = std::size_t{256} * 1024;
 
 /// All that a ReplyQueue knows of its session.
@@ -40,7 +43,9 @@ class ReplyOwner {
   virtual void on_call_ended(call::Call& call) = 0;
   /// The oldest call has been answered, and so have the complete ones behind it.
   virtual void on_answered() = 0;
-  virtual void on_reply_paused(call::Call& call, bool is_front) = 0;
+  virtual void on_reply_paused(call::Call& call) = 0;
+  /// The output is beyond its window.
+  virtual void on_output_grown() = 0;
   virtual void on_room_grown() = 0;
   /// The connection must close: after its output in the first case, and at once in the second.
   virtual void on_reply_broken() = 0;
@@ -55,7 +60,7 @@ class ReplyQueue {
   ReplyQueue(ReplyOwner& owner, Service& service, const net::StreamPtr& stream) noexcept
       : owner_(owner), service_(service), stream_(stream) {}
 
-  /// A Redis client may buffer more output than a memcached client.
+  /// Only a Redis client may gain room for a long pipeline.
   void set_redis() noexcept { is_redis_ = true; }
   bool empty() const noexcept { return queue_.empty(); }
   std::uint32_t size() const noexcept { return size_; }
@@ -74,10 +79,17 @@ class ReplyQueue {
     return &call == queue_.front() ? on_front_reply(call, part) : on_early_reply(call, part);
   }
   /// Writes at once, whatever is outstanding.
-  void write(std::string_view bytes) {
+  [[gnu::always_inline]] void write(std::string_view bytes) {
     service_.stats_->bytes_sent.add(bytes.size());
-    stream_->write(bytes);
+    // An empty part takes the second way too, which spares it a block.
+    if (bytes.size() - 1 < net::kDirectBytesMin) [[likely]] {
+      stream_->write(bytes);
+    } else {
+      write_large(bytes);
+    }
   }
+  /// See call::ReplySink.
+  bool take_runs(call::Call& call, std::span<const std::string_view> runs);
   /// Writes a pushed message, and returns unread_bytes().
   std::size_t push(std::string_view bytes);
   std::size_t unread_bytes() const;
@@ -93,7 +105,7 @@ class ReplyQueue {
   /// Starts periodic checks of a Redis client that is not reading. It may be unable to read until
   /// it has sent its whole pipeline, and then needs a larger window.
   void watch_output();
-  /// Limits the wait for a client that does not read.
+  /// Closes the client once it has read nothing for the stall timeout, unless its output drains.
   void arm_stall_timer();
   /// The paused reply of `call` holds up the other clients of its source.
   void on_blocked(call::Call& call);
@@ -110,6 +122,9 @@ class ReplyQueue {
  private:
   call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
   call::Flow on_early_reply(call::Call& call, const call::ReplyPart& part);
+  [[gnu::noinline]] void write_large(std::string_view bytes) {
+    stream_->write_through({&bytes, 1});
+  }
   void keep(call::Call& call, std::string_view bytes);
   void pass_stash(call::Call& call);
   void pass_stash_whole(call::Call& call);
@@ -117,12 +132,12 @@ class ReplyQueue {
   void pop_front();
   base::ByteChain& place_of_message(std::size_t bytes);
 
-  std::size_t output_window() const {
-    return is_spilling_ ? std::max(spill_bytes_max(), room_.bytes()) : room_.bytes();
+  bool must_pause(bool is_in_memory) const;
+  /// Whether the client may buffer `bytes`, if at most `memory_percent` of the limit may be in use.
+  bool is_within_share(std::size_t bytes, std::size_t memory_percent) const {
+    return bytes <= output_bytes_max() && !is_memory_above(memory_percent);
   }
   std::size_t output_bytes_max() const;
-  std::size_t spill_bytes_max() const;
-  bool starts_spilling();
   bool hoards_memory() const;
   bool hoards_early_replies() const;
   bool is_memory_above(std::size_t percent) const;
@@ -130,7 +145,8 @@ class ReplyQueue {
   template <auto Method>
   void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay);
   void on_output_look();
-  void on_stalled() { owner_.on_stalled(); }
+  void on_stall_check();
+  void schedule_stall_check();
 
   ReplyOwner& owner_;
   Service& service_;
@@ -138,9 +154,11 @@ class ReplyQueue {
   base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
   std::size_t early_bytes_ = 0;  // Bytes of complete replies behind earlier ones.
   OutputRoom room_{kOutputWindowBytes};
-  std::unique_ptr<net::Timer> stall_timer_;  // Only while a reply is paused for this client.
+  std::unique_ptr<net::Timer> stall_timer_;  // Only while the output exceeds its window.
   std::unique_ptr<net::Timer> look_timer_;   // Checks a Redis client that is not reading.
   std::uint32_t size_ = 0;
+  std::uint32_t unread_at_check_ = 0;  // The low bits suffice, because it is only compared.
+  std::uint8_t stalled_checks_ = 0;
   bool is_redis_ = false;
   bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
   bool is_closed_ = false;

@@ -94,12 +94,16 @@ class Session final : public net::StreamHandler,
 
   // net::StreamHandler
   void on_data(std::string_view bytes) override;
+  std::span<char> input_space(std::span<char> scratch) override;
   void on_end() override;
   void on_closed(int error) override;
   void on_drained() override;
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
+  bool take_runs(call::Call& call, std::span<const std::string_view> runs) override {
+    return replies_.take_runs(call, runs);
+  }
   void on_blocked(call::Call& call) override { replies_.on_blocked(call); }
 
   // call::BodySource
@@ -166,7 +170,8 @@ class Session final : public net::StreamHandler,
   std::string_view cut_line() const override;
   void on_call_ended(call::Call& call) override;
   void on_answered() override;
-  void on_reply_paused(call::Call& call, bool is_front) override;
+  void on_reply_paused(call::Call& call) override;
+  void on_output_grown() override { guard_output(); }
   void on_room_grown() override { unhold(kOutput); }
   void on_reply_broken() override { die("error", Farewell::SendOutput); }
   void on_stalled() override;

@@ -59,12 +59,28 @@ void Session::on_data(std::string_view bytes) {
   carry_.feed(service_.context_.loop.blocks(), bytes,
               [this](std::string_view view) { return consume(view); });
   is_parsing_ = false;
+  if (bytes.size() >= net::kDirectBytesMin && phase_ == Phase::Open &&
+      (body_.call() != nullptr || (holds_ == 0 && carry_.size() >= net::kDirectBytesMin)))
+      [[unlikely]] {
+    stream_->expect_large_input();
+  }
   if (is_draining_ && phase_ == Phase::Open) [[unlikely]] {
     // More input may follow in this event-loop iteration, so the drain is checked at its end.
     service_.context_.loop.defer(task_);
     return;
   }
   after_input();
+}
+
+std::span<char> Session::input_space(std::span<char> scratch) {
+  if (const std::span<char> space = carry_.space(); !space.empty()) {
+    return space;
+  }
+  // A value that is not streamed needs no copy if it arrives whole. The start of a streamed one may
+  // have to wait for a connection, and is copied then.
+  const bool takes_all =
+      body_.call() != nullptr || (resp_ != nullptr && !service_.options_.resp.streams_values);
+  return takes_all ? scratch : scratch.first(net::kReceiveBytes);
 }
 
 std::size_t Session::consume(std::string_view bytes) {
@@ -338,7 +354,7 @@ Call& Session::begin_call() {
   return call;
 }
 
-Call& Session::make_call(const memcache::Request& request) {
+[[gnu::flatten]] Call& Session::make_call(const memcache::Request& request) {
   Call& call = begin_call();
   call.command = request.command;
   call.reply_kind = memcache::reply_kind_of(request.command);

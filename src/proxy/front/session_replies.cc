@@ -89,12 +89,9 @@ void Session::on_answered() {
   release_if_done();
 }
 
-void Session::on_reply_paused(Call& call, bool is_front) {
+void Session::on_reply_paused(Call& call) {
   if (call.is_half_done) {
     hold(kBarrier);
-  }
-  if (is_front) {
-    guard_output();
   }
 }
 

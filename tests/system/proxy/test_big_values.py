@@ -1,4 +1,4 @@
-"""Values of 100 MB pass through in a window: memory does not grow with them, and small requests do not wait."""
+"""Values of 100 MB pass through within a client's share: memory does not grow with them, and small requests do not wait."""
 
 import random
 
@@ -35,7 +35,7 @@ def serve_big(connection):
 
 @pytest.fixture
 def proxy(kvferry, fake_backend):
-    running = kvferry(pool("main", [fake_backend(serve_big, hides_checks=True).port], server_connections=2))
+    running = kvferry("kvferry: {workers: 2, memory_limit: 32mb}\n" + pool("main", [fake_backend(serve_big, hides_checks=True).port], server_connections=2))
     with Wire(running.port()) as client:
         client.ask(b"get warm\r\n", value_reply("warm", b"x") + b"END\r\n")
     running.process.reset_peak_rss()
@@ -62,7 +62,7 @@ def test_get(proxy):
     assert growth_kb(proxy) < GROWTH_KB
 
 
-def test_get_by_a_slow_reader_holds_only_a_window(proxy):
+def test_get_by_a_slow_reader_holds_only_its_share(proxy):
     with Wire(proxy.port(), receive_buffer=16384) as slow:
         slow.send(b"get big\r\n")
         slow.expect(b"VALUE big 0 %d\r\n" % BIG_BYTES)

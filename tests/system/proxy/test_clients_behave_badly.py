@@ -1,7 +1,6 @@
 """Clients that do not read, go half away, vanish, or come in crowds; and a process that runs out of descriptors."""
 
 import contextlib
-import os
 import resource
 import socket
 import time
@@ -26,10 +25,10 @@ def proxy(memcached, kvferry):
 
 
 def test_a_client_that_never_reads_does_not_hold_up_others(memcached, kvferry):
-    """It asks for 50 MB in total. Others on the same worker are served, and the program does not gather the 50 MB."""
+    """It asks for 50 MB in total. Others on the same worker are served, and the program gathers only its share."""
     server = memcached("-m", 256)
     # No timeout frees the connection, so a client that waited for the slow one would wait for ever.
-    proxy = kvferry(one_worker(pool("main", [server.port], timeout=0, slow_client_timeout="1h")))
+    proxy = kvferry(SMALL_MEMORY + pool("main", [server.port], timeout=0, slow_client_timeout="1h"))
     value = b"s" * SLOW_VALUE_BYTES
     keys = ["slow-%d" % number for number in range(8)]
     replies = [value_reply(key, value) + b"END\r\n" for key in keys]
@@ -133,10 +132,6 @@ def test_running_out_of_descriptors_is_survived(memcached, kvferry):
     wait_for(lambda: _tries(serves), 5, "new clients are served again")
 
 
-takes_descriptors = pytest.mark.skipif(os.environ.get("KVFERRY_BUILD") == "asan",
-                                       reason="UBSan opens a pipe to check a virtual call, and reports the call when it gets none")
-
-
 @contextlib.contextmanager
 def without_descriptors(proxy):
     """Only numbers below the limit are given out, and 0 is taken; those that are open stay."""
@@ -148,7 +143,6 @@ def without_descriptors(proxy):
         resource.prlimit(proxy.process.pid, resource.RLIMIT_NOFILE, limits)
 
 
-@takes_descriptors
 def test_a_lack_of_descriptors_ejects_no_backend(memcached, kvferry):
     """A large value needs a connection of its own, for which there is none."""
     proxy = kvferry(one_worker(pool("main", [memcached().port], auto_eject_hosts=True, server_failure_limit=1)))
@@ -161,7 +155,6 @@ def test_a_lack_of_descriptors_ejects_no_backend(memcached, kvferry):
         client.ask(b"get k\r\n", b"END\r\n")
 
 
-@takes_descriptors
 def test_checks_without_a_descriptor_eject_no_backend(redis_server, kvferry):
     """They go on when there is one again: a server that freezes then is found."""
     server = redis_server()
@@ -250,7 +243,7 @@ def test_of_more_merges_than_there_is_memory_for_some_are_answered(redis_server,
 def test_a_read_gets_past_many_clients_that_do_not(redis_server, kvferry):
     """It is asked again behind the next of them, and again without them."""
     server = redis_server()
-    proxy = kvferry(one_worker(pool("main", [server.port], protocol="redis", timeout="60s", slow_client_timeout="60s")))
+    proxy = kvferry(SMALL_MEMORY + pool("main", [server.port], protocol="redis", timeout="60s", slow_client_timeout="60s"))
     with contextlib.ExitStack() as ends:
         reader, *crowd = [ends.enter_context(RedisWire(proxy.port(), seconds=60, receive_buffer=4096)) for _ in range(4)]
         assert reader.value("MSET", "large", b"v" * 100_000, "small", "1") == b"OK"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.kvferry import one_worker, pool
+from support.kvferry import pool
 from support.process import IS_SANITIZED
 from support.redis import bulk, request
 
@@ -17,7 +17,8 @@ PIPELINE = 25_000
 def test_a_slow_reader_of_a_large_reply(kvferry, redis_server, redis_wire, value_bytes):
     servers = [redis_server() for _ in range(2)]
     # One worker, one connection to each server and no timeouts: a client that waited for the slow one would wait for ever.
-    proxy = kvferry(one_worker(pool("main", [server.port for server in servers], protocol="redis", timeout=0, slow_client_timeout="1h")))
+    proxy = kvferry("kvferry: {workers: 1, memory_limit: 32mb}\n" +
+                    pool("main", [server.port for server in servers], protocol="redis", timeout=0, slow_client_timeout="1h"))
     other, slow = redis_wire(proxy.port()), redis_wire(proxy.port(), seconds=ANSWER_SECONDS, receive_buffer=PIECE_BYTES)
     other.ask(request("SET", "small", "value"), b"+OK\r\n")
     # On the server of the small value, and last so that the first bytes are zeros.
@@ -43,7 +44,7 @@ def test_a_slow_reader_of_a_large_reply(kvferry, redis_server, redis_wire, value
     assert slow.receive(left)[-1:] == b"x"
     slow.expect(b"\r\n" + bulk(b"value"))
     slow.expect_in_step()
-    # Nobody waits behind it, so nothing of it has to be kept.
+    # The proxy keeps only the client's share, a quarter of the limit.
     assert IS_SANITIZED or grown_kb < GROWTH_KB_MAX, "%d KiB more" % grown_kb
 
 

@@ -6,6 +6,7 @@
 
 #include "core/base/line_end.h"
 #include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "proxy/front/redis/commands/ring_store_info.h"
 #include "proxy/front/redis/refusals.h"
@@ -57,19 +58,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
   }
   const auto parsed = parser_.parse(bytes);
   if (parsed.is_need_more()) {
-    const bool is_too_large = bytes.size() > options().gather_bytes_max;
-    const bool is_too_much = bytes.size() >= call::kApartBytesMin && worker().budget.is_exhausted();
-    if ((is_too_large || is_too_much) && intake_ == Intake::Whole) [[unlikely]] {
-      // The buffered request has outgrown its limit or the memory budget, so it is discarded.
-      parser_.rewind();
-      parser_.skip();
-      refusal_ =
-          is_too_large ? request_size_refusal(bytes.size(), options()) : std::string(kMemoryError);
-      stats().memory_refusals.add(static_cast<std::uint64_t>(!is_too_large));
-      intake_ = Intake::Discard;
-      return consume(bytes);
-    }
-    return 0;
+    return await_rest(bytes);
   }
   if (parsed.is_failed()) {
     return on_parse_failure(parsed.error(), bytes.size());
@@ -84,6 +73,10 @@ std::size_t RespClient::consume(std::string_view bytes) {
   }
   if (run.streamed_bytes != 0) [[unlikely]] {
     return begin_long_request(run, bytes);
+  }
+  if (run.size_bytes > net::kReceiveBytes && run.size_bytes > options().gather_bytes_max)
+      [[unlikely]] {
+    return skip_request(request_size_refusal(run.size_bytes, options()), bytes);
   }
   const bool is_large = run.size_bytes >= call::kApartBytesMin;
   if (is_large && !run.args.empty() && !is_in_multi() && has_outstanding()) [[unlikely]] {
@@ -112,6 +105,30 @@ std::size_t RespClient::consume(std::string_view bytes) {
     hold_later_requests();
   }
   return run.size_bytes;
+}
+
+/// Discards an incomplete request that has outgrown its limit or the memory budget.
+std::size_t RespClient::await_rest(std::string_view bytes) {
+  if (intake_ == Intake::Whole && bytes.size() > options().gather_bytes_max) [[unlikely]] {
+    return skip_request(request_size_refusal(bytes.size(), options()), bytes);
+  }
+  if (intake_ == Intake::Whole && bytes.size() >= call::kApartBytesMin &&
+      worker().budget.is_exhausted()) [[unlikely]] {
+    stats().memory_refusals.add(1);
+    return skip_request(kMemoryError, bytes);
+  }
+  if (parser_.expected_bytes() >= net::kDirectBytesMin) {
+    session_.carry_.expect(parser_.expected_bytes());
+  }
+  return 0;
+}
+
+std::size_t RespClient::skip_request(std::string_view refusal, std::string_view bytes) {
+  parser_.rewind();
+  parser_.skip();
+  refusal_ = refusal;
+  intake_ = Intake::Discard;
+  return consume(bytes);
 }
 
 /// Streams, buffers or discards a request once the length of its first long argument is known.
@@ -255,6 +272,18 @@ std::size_t RespClient::on_parse_failure(const resp::ParseFailure& failure,
   }
   close_after_reply();
   return size_bytes;
+}
+
+bool RespClient::take_runs(Call& call, std::span<const std::string_view> runs) {
+  // on_reply() needs to see the replies of a ring or a transaction.
+  if (options().is_ring || call.redis_command == redis::Id::Exec ||
+      !session_.take_runs(call, runs)) {
+    return false;
+  }
+  for (const std::string_view run : runs) {
+    window_.on_reply_part(run.size(), false);
+  }
+  return true;
 }
 
 Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {

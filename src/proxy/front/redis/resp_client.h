@@ -106,6 +106,7 @@ class RespClient final : public RespConnection {
   void reject(const redis::Command& command, std::string_view error) override;
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
   void prefetch(const call::Call& call) const override { session_.prefetch(call); }
+  bool take_runs(call::Call& call, std::span<const std::string_view> runs) override;
   void on_blocked(call::Call& call) override { session_.on_blocked(call); }
 
  private:
@@ -135,6 +136,8 @@ class RespClient final : public RespConnection {
   enum class Mute : std::uint8_t { Off, Next, This, On };
 
   // Parsing: resp_client.cc.
+  std::size_t await_rest(std::string_view bytes);
+  std::size_t skip_request(std::string_view refusal, std::string_view bytes);
   std::size_t begin_long_request(const resp::RequestRun& run, std::string_view bytes);
   bool may_stream(const resp::RequestRun& run);
   std::size_t begin_stream(const resp::RequestRun& run, std::string_view bytes);

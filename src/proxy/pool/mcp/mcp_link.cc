@@ -287,7 +287,7 @@ void McpLink::on_read_timer() {
     // The link is paused for a client that does not read, so the backend is not to blame.
     Call& front = *calls_.front();
     arm(backend::kStallNotice);
-    if (front.next_at_target != nullptr) {
+    if (backend::is_blocking_others(front)) {
       front.sink->on_blocked(front);
     }
     return;

@@ -211,7 +211,7 @@ bool McpLink::pass_on(Call& call, const ReplyPart& part) {
   if (flow == Flow::Pause && phase_ == Phase::Ready) {
     is_paused_ = true;
     stream_->pause_reading();
-    arm(backend::kStallNotice);
+    arm(backend::time_to_stall(call, loop_.now()));
   }
   return phase_ == Phase::Ready;
 }

@@ -249,7 +249,8 @@ TEST_P(RespClientTest, HasAClientWaitThatHasSentAllAndDoesNotRead) {
     return call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
                                                      .code = memcache::ReplyCode::Value,
                                                      .is_first = is_first,
-                                                     .is_last = is_last});
+                                                     .is_last = is_last,
+                                                     .is_sure = true});
   };
   std::size_t parts = 0;
   while (pass(piece, parts++ == 0, false) == call::Flow::Continue) {
