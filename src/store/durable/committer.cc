@@ -36,6 +36,8 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
   if (commit.calls_fsync) {
     directory.note_commit(commit.state.commit_number);
   }
+  // A crash could otherwise undo the flush that has hidden these keys, but not their removal.
+  KVF_DCHECK(commit.reclaimed.empty() || commit.calls_fsync);
   for (const KeyRange& range : commit.reclaimed) {
     // An error is ignored: if the disk is at fault, the next commit fails too and reports it.
     [[maybe_unused]] const base::Result<void> dropped = commit.engine->drop_files(range);

@@ -7,6 +7,8 @@
 #include <thread>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::durable {
 namespace {
 
@@ -17,8 +19,11 @@ constexpr std::string_view kJobTooLargeError =
 /// A group takes no further job beyond either limit, so a slow disk makes clients wait.
 constexpr std::size_t kGroupJobsMax = 8192;
 constexpr std::size_t kGroupBytesMax = std::size_t{4} << 20;
-/// A group below this size runs too briefly to gain from running beside a commit.
+/// A group below this size runs too briefly to gain from running beside a commit. So does a larger
+/// one that only has a few large values. A replica's job does not count, because it has many.
 constexpr std::size_t kDirectCommitBytesMax = std::size_t{32} << 10;
+constexpr std::size_t kFewJobsMax = 64;
+constexpr std::size_t kFewJobsBytesMax = std::size_t{256} << 10;
 /// After a synchronised group of this many jobs, their clients will soon send more. The executor
 /// waits for those as long as the commit took, up to a limit, so that they share the next fsync.
 constexpr std::size_t kGatheringJobsMin = 8;
@@ -134,6 +139,8 @@ ReadResult Executor::try_read(Job& job) {
   const Keyspace::JobEffect effect = workspace_.end_job();
   workspace_.set_writable(true);
   overlay_.set_reach(Reach::Disk);
+  // No commit would store what a read has written on its caller's thread.
+  KVF_DCHECK(!effect.has_written);
   if (is_idle()) {
     overlay_.seal();
   }
@@ -398,6 +405,8 @@ void Executor::use_idle_committer() {
 }
 
 void Executor::start_commit() {
+  // These jobs may have read the previous group, so no reply may leave before its commit.
+  KVF_DCHECK(committer_.is_idle());
   publish_counts();
   group_has_counted_ = false;
   std::vector<KeyRange> dead;
@@ -409,6 +418,8 @@ void Executor::start_commit() {
   // hidden their keys is on disk.
   const bool needs_fsync = std::exchange(needs_fsync_, false) || !dead.empty();
   if (refusal_ != nullptr || (!has_writes && !(needs_fsync && has_unsynced_commits_))) {
+    // A write is never acknowledged without a commit.
+    KVF_DCHECK(std::ranges::none_of(group_, &QueuedJob::has_written));
     finish_jobs(group_);
     group_.clear();
     if (refusal_ == nullptr) {
@@ -436,7 +447,9 @@ void Executor::start_commit() {
   commit.jobs.swap(group_);
   group_.reserve(commit.jobs.size());
   upkeep_.account().begin_commit();
-  const bool is_small = has_writes && commit.batch->changes().size() < kDirectCommitBytesMax;
+  const bool has_few_jobs = commit.jobs.size() <= kFewJobsMax && !shared_.options.is_replica;
+  const bool is_small = has_writes && commit.batch->changes().size() <
+                                          (has_few_jobs ? kFewJobsBytesMax : kDirectCommitBytesMax);
   if (is_small && !commit.jobs.empty() && waiting_.empty()) {
     commit_directly(std::move(commit));
   } else {
@@ -473,6 +486,10 @@ void Executor::settle_commit() {
     return;
   }
   finish_jobs(commit.jobs);  // Only a repeated commit still has its jobs.
+  // A start compares the number with LAST_COMMIT, and a CAS value must never be given twice.
+  KVF_DCHECK(commit.state.commit_number ==
+             storage_->committed().commit_number + (commit.batch != nullptr ? 1 : 0));
+  KVF_DCHECK(commit.state.last_cas >= storage_->committed().last_cas);
   storage_->set_committed(commit.state);
   upkeep_.account().end_commit();
 }

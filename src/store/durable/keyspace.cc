@@ -261,6 +261,13 @@ bool Keyspace::replace(std::string_view key, const Item* item) {
 }
 
 bool Keyspace::put_item(std::string_view key, const Item& item) {
+  // Copy both arguments, because either may be a view that the next read invalidates.
+  Item copy = item;
+  copy.value = plain_value_.assign(item.value);
+  return put_own_item(plain_key_.assign(key), copy);
+}
+
+bool Keyspace::put_own_item(std::string_view key, const Item& item) {
   const std::size_t item_bytes = store::Record::kHeadBytes + key.size() + item.value.size();
   if (!base::is_store_name(key) || item_bytes > item_bytes_max_) {
     return false;
@@ -273,17 +280,13 @@ bool Keyspace::put_item(std::string_view key, const Item& item) {
                     item.value.size(), peer_item_bytes_max_));
     return false;
   }
-  // Copy both arguments, because either may be a view that the next read invalidates.
-  plain_key_.assign(key);
-  plain_value_.assign(item.value);
   Item stored = item;
-  stored.value = plain_value_;
   // Round the expiry to the stored precision, so that commands see the time that is on disk.
   stored.expiry_ms =
       item.expiry_ms == 0 ? 0 : base::Instant::from_millis(item.expiry_ms).total_millis();
   stored.cas = item.cas != 0 ? item.cas : ++state_.last_cas;
-  replace(plain_key_, has_expired(stored) ? nullptr : &stored);
-  note_change(plain_key_);
+  replace(key, has_expired(stored) ? nullptr : &stored);
+  note_change(key);
   stored_items_ += has_fault() ? 0U : 1U;
   return true;
 }

@@ -109,6 +109,8 @@ class Keyspace : public Transaction {
   void prefetch_item(std::string_view key) final;
   std::optional<Item> find_item(std::string_view key) final;
   bool put_item(std::string_view key, const Item& item) final;
+  /// Acts like put_item() for bytes of the caller's own, which need no copy beforehand.
+  bool put_own_item(std::string_view key, const Item& item);
   void remove_item(std::string_view key) final;
   std::uint64_t scan_items(std::uint32_t database, std::uint64_t cursor, std::size_t count,
                            const ItemVisitor& visit) final;

@@ -18,6 +18,8 @@ namespace {
 
 /// A longer reply is passed on in parts of this size, between which its client may pause it.
 constexpr std::size_t kReplyPartBytes = std::size_t{64} << 10;
+/// A client with room for output gets a reply of up to this size at once.
+constexpr std::size_t kOfferedReplyBytesMax = std::size_t{1} << 20;
 /// Shorter replies are not counted, because the limit on a client's requests in flight bounds them.
 constexpr std::size_t kCountedReplyBytesMin = 1024;
 
@@ -291,11 +293,16 @@ void Lane::answer(Exchange& exchange) {
   if (exchange.is_redis()) {
     exchange.code = call::redis_reply_code(reply[0], reply[1]);
   }
+  const bool is_one_page = exchange.cursor == 0 && exchange.next_cursor == 0;
   if (exchange.failure) {
     call::fail(*exchange.call, reply, exchange.failure);
-  } else if (reply.size() < kCountedReplyBytesMin && exchange.cursor == 0 &&
-             exchange.next_cursor == 0) {
+  } else if (reply.size() < kCountedReplyBytesMin && is_one_page) {
     call::answer(*exchange.call, reply, exchange.code);
+  } else if (const std::string_view whole = reply;
+             is_one_page && whole.size() <= kOfferedReplyBytesMax &&
+             !memcache::is_error(exchange.code) &&
+             exchange.call->sink->take_runs(*exchange.call, {&whole, 1})) {
+    call::end_runs(*exchange.call, exchange.code);
   } else {
     count_reply(reply.size(), true);
     exchange.call->source = this;

@@ -13,10 +13,14 @@
 namespace kvferry::durable {
 namespace {
 
-/// Larger values are cached only by RocksDB, unless they are uncommitted.
+/// A value above both this part of a generation and this size is cached only by RocksDB, unless it
+/// is uncommitted.
+constexpr std::size_t kCachedValueDivisor = 64;
 constexpr std::size_t kCachedValueBytesMax = std::size_t{16} << 10;
 constexpr std::size_t kSpareDivisor = 4;
-constexpr std::size_t kExpectedChangeBytes = 256;
+/// A batch reserves this much beside each value, and once for the state, so that it need not grow.
+constexpr std::size_t kExpectedKeyBytes = 128;
+constexpr std::size_t kExpectedStateBytes = 768;
 constexpr std::size_t kUndoBytesKept = std::size_t{1} << 20;
 
 base::Error engine_is_closed() {
@@ -54,7 +58,7 @@ Entry* Overlay::find_entry(std::string_view key, std::uint64_t hash) const noexc
 /// Stops caching when the young generation is overfull, because no seal() frees memory during one
 /// long job or while the database refuses writes.
 bool Overlay::may_cache(std::size_t value_bytes) const noexcept {
-  return value_bytes <= kCachedValueBytesMax &&
+  return value_bytes <= std::max(kCachedValueBytesMax, generation_bytes_ / kCachedValueDivisor) &&
          young_.used_bytes() < generation_bytes_ + generation_bytes_ / 2;
 }
 
@@ -280,7 +284,11 @@ void Overlay::roll_back() {
 }
 
 void Overlay::write_changes(Batch& batch) {
-  batch.reserve(dirty_.size() * kExpectedChangeBytes);
+  std::size_t bytes = kExpectedStateBytes + dirty_.size() * kExpectedKeyBytes;
+  for (const Entry* const entry : dirty_) {
+    bytes += entry->value_bytes;
+  }
+  batch.reserve(bytes);
   for (const Entry* const entry : dirty_) {
     if (!entry->is_dirty) {
       continue;
@@ -301,6 +309,8 @@ void Overlay::seal() {
   for (Entry* const entry : sealed_) {
     entry->is_sealed = false;
   }
+  // A blind write is counted with the commit that stores it.
+  KVF_DCHECK(blind_.empty() || !dirty_.empty());
   for (Entry* const entry : dirty_) {
     entry->is_dirty = false;
     entry->is_sealed = true;

@@ -96,7 +96,7 @@ void Scratch::save() {
                (need_ == Need::ComparedValues && store::hash_of(value_) != loaded.value_hash)) {
       found_->value = value_;
       state.last_cas = std::max(state.last_cas, last_cas);
-      if (!keyspace_.put_item(loaded.key.bytes, *found_)) {
+      if (!keyspace_.put_own_item(loaded.key.bytes, *found_)) {
         keyspace_.fail(Fault::TooLarge);
       }
     }

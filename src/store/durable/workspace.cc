@@ -152,7 +152,7 @@ bool Workspace::add_in_place(std::string_view key, std::int64_t delta, resp::Rep
   const Item item{.value = {digits.data(), digits.size()},
                   .expiry_ms = old.expiry_ms,
                   .client_flags = old.client_flags};
-  if (!put_item(key, item) || has_fault()) {
+  if (!put_own_item(key, item) || has_fault()) {
     return false;
   }
   reply.integer(number);
@@ -183,7 +183,7 @@ bool Workspace::run_in_place(const redis::Command& command, std::span<const std:
           options.form == redis::ExpiryForm{.is_in_seconds = false, .is_relative = false} &&
           resp::read_integer(args[options.expiry_at], number) && number > now_ms();
       const bool is_simple = options.is_plain() && (!options.form || has_future_millis);
-      if (!is_simple || !put_item(keys_[0], {.value = args[2], .expiry_ms = number}) ||
+      if (!is_simple || !put_own_item(keys_[0], {.value = args[2], .expiry_ms = number}) ||
           has_fault()) {
         return false;
       }
@@ -282,6 +282,9 @@ ReplyCode Workspace::run_request(std::string_view bytes, std::uint64_t& cursor,
   if (request.command == Command::LruCrawler) {
     return run_dump(request, cursor, reply);
   }
+  if (request.command == Command::Get || request.command == Command::Gets) {
+    return run_get(request, reply);
+  }
   if (request.command != Command::FlushAll) {
     return run_on_scratch(request, reply);
   }
@@ -311,6 +314,37 @@ ReplyCode Workspace::run_dump(const memcache::Request& request, std::uint64_t& c
   return ReplyCode::Other;
 }
 
+/// It copies each value once, where the scratch store would need three copies.
+ReplyCode Workspace::run_get(const memcache::Request& request, std::string& reply) {
+  const auto append_number = [&reply](std::uint64_t number) {
+    reply.append(" ").append(fmt::format_int(number).c_str());
+  };
+  memcache::KeyWalker walker(request.keys);
+  std::uint64_t hits = 0;
+  for (std::string_view key = walker.next(); !key.empty() && !has_fault(); key = walker.next()) {
+    const std::optional<Item> item = base::has_database(key) ? std::nullopt : find_item(key);
+    if (item && reply.size() > reply_end_) {
+      fail(Fault::TooLarge);  // A short request can name a large value any number of times.
+    } else if (item) {
+      ++hits;
+      reply.append("VALUE ").append(key);
+      append_number(item->client_flags);
+      append_number(item->value.size());
+      if (request.command == Command::Gets) {
+        append_number(item->cas);
+      }
+      reply.reserve(reply.size() + item->value.size() + sizeof("\r\n\r\nEND\r\n"));
+      reply.append("\r\n").append(item->value).append("\r\n");
+    }
+  }
+  for (std::uint64_t i = 0; i < request.key_count && !has_fault(); ++i) {
+    memcached_.stats().count(local::StoreCount::CmdGet);
+    memcached_.stats().count(i < hits ? local::StoreCount::GetHits : local::StoreCount::GetMisses);
+  }
+  reply.append(memcache::kEndLine);
+  return hits == 0 ? ReplyCode::End : ReplyCode::Value;
+}
+
 ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::string& reply) {
   std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
   keys_.clear();
@@ -336,8 +370,7 @@ ReplyCode Workspace::run_on_scratch(const memcache::Request& request, std::strin
   call.sink = this;
   memcached_.set_now(now);
   memcached_.send(call, request);
-  const bool is_read = request.command == Command::Get || request.command == Command::Gets;
-  if (is_read || memcache::is_error(reply_code_)) {
+  if (memcache::is_error(reply_code_)) {
     scratch_.discard();
   } else {
     scratch_.save();

@@ -70,6 +70,7 @@ class Workspace final : public Keyspace, private call::ReplySink, private script
                                             std::uint32_t database, resp::ReplyWriter& reply,
                                             const std::string& text);
   void run_script(script::Words words, const script::Caller& caller, std::string& text);
+  memcache::ReplyCode run_get(const memcache::Request& request, std::string& reply);
   memcache::ReplyCode run_on_scratch(const memcache::Request& request, std::string& reply);
   memcache::ReplyCode run_dump(const memcache::Request& request, std::uint64_t& cursor,
                                std::string& reply);

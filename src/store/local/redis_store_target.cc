@@ -13,6 +13,7 @@
 #include "core/protocol/redis_commands/selection.h"
 #include "core/request/redis_answers.h"
 #include "store/local/redis/script_storage.h"
+#include "store/local/store_transfers.h"
 #include "store/script/runner.h"
 
 namespace kvferry::local {
@@ -164,11 +165,35 @@ void RedisStoreTarget::send(call::Call& call, const redis::Request& request) {
   if (request.database >= base::kStoreDatabases) [[unlikely]] {
     reply.error(base::kNoDatabaseError);
   } else if (request.is_complete()) {
+    commands_.lend_pieces(request.command.id == redis::Id::Get);
     failure = run(call.origin, request, clock_.now_ms(), reply);
+    commands_.lend_pieces(false);
+    if (commands_.lent_pieces() && offer_lent_pieces(call)) [[unlikely]] {
+      call::end_runs(call, memcache::ReplyCode::Value);
+      return;
+    }
   } else {
     reply.error("ERR kvferry: the store takes no value that is streamed");
   }
   answer(call, reply, failure);
+}
+
+bool RedisStoreTarget::offer_lent_pieces(call::Call& call) {
+  store::ItemRef pieces = std::move(commands_.lent_pieces());
+  const std::string_view head = std::string_view(reply_).substr(0, reply_.find('\n') + 1);
+  const std::string_view tail = std::string_view(reply_).substr(head.size());
+  if (offer_pieces(call, head, pieces, {tail})) {
+    return true;
+  }
+  std::size_t bytes = reply_.size();
+  for (const store::Piece* piece = pieces.peek(); piece != nullptr; piece = piece->next) {
+    bytes += store::kPieceBytes;
+  }
+  std::string whole;
+  whole.reserve(bytes);
+  pieces.append_to(whole.append(head));
+  reply_.swap(whole.append(tail));
+  return false;
 }
 
 std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> args,

@@ -80,6 +80,8 @@ class RedisStoreTarget final : public call::Target {
   void run_script(const call::Origin& origin, std::span<const std::string_view> args,
                   std::uint32_t database, std::int64_t now_ms, resp::ReplyWriter& reply,
                   std::string& text);
+  /// Returns whether the sink has taken the reply. Otherwise it puts the pieces into `reply_`.
+  bool offer_lent_pieces(call::Call& call);
   resp::ReplyWriter begin_reply(resp::Version version);
   std::size_t reply_bytes_max() const;
   std::string cut_reply_error() const;

@@ -20,15 +20,16 @@ class ReplyText {
  public:
   static constexpr std::size_t kCapacityBytes = std::size_t{32} * 1024;
 
-  void add(std::string_view bytes) noexcept {
+  // Most calls have a constant length, but g++ would stop inlining them in a large unit.
+  [[gnu::always_inline]] void add(std::string_view bytes) noexcept {
     KVF_CHECK(bytes.size() <= room_bytes());
     if (!bytes.empty()) {
       std::memcpy(text_.data() + size_, bytes.data(), bytes.size());
     }
     size_ += bytes.size();
   }
-  void add(char byte) noexcept { add(std::string_view(&byte, 1)); }
-  void add_number(std::uint64_t number) noexcept {
+  [[gnu::always_inline]] void add(char byte) noexcept { add(std::string_view(&byte, 1)); }
+  [[gnu::always_inline]] void add_number(std::uint64_t number) noexcept {
     const auto [end, error] =
         std::to_chars(text_.data() + size_, text_.data() + text_.size(), number);
     KVF_CHECK(error == std::errc{});

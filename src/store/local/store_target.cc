@@ -128,7 +128,7 @@ struct StoreTarget::GetVisit {
   Retrieval& retrieval;
   Delivery*& delivery;
 
-  void on_item(const store::ItemView& item) {
+  [[gnu::flatten]] void on_item(const store::ItemView& item) {
     ReplyText& text = target.text_;
     text.add("VALUE ");
     text.add(item.key);
@@ -194,7 +194,7 @@ void StoreTarget::continue_retrieval(call::Call& call, Retrieval* retrieval, Del
       return;
     }
   }
-  if (!retrieval->is_meta) {
+  if (!retrieval->is_meta && !retrieval->has_ended) {
     text_.add("END\r\n");
   }
   Retrieval last = *retrieval;
@@ -236,11 +236,12 @@ void StoreTarget::count_read(const store::ReadResult& result, bool is_touch) {
 
 bool StoreTarget::send_value(Delivery& delivery) {
   call::Call& call = *delivery.call_;
-  for (;;) {
-    const std::string_view bytes = text_.empty() ? delivery.pieces_.take() : text_.take();
-    if (bytes.empty()) {
-      break;
-    }
+  const std::string_view head = text_.take();
+  if (delivery.offer_value(head)) {
+    return true;
+  }
+  for (std::string_view bytes = head.empty() ? delivery.pieces_.take() : head; !bytes.empty();
+       bytes = delivery.pieces_.take()) {
     if (send_part(call, delivery.retrieval_, bytes, false) == call::Flow::Pause) {
       delivery.keep_keys();
       return false;
@@ -276,7 +277,8 @@ call::Flow StoreTarget::send_part(call::Call& call, Retrieval& retrieval, std::s
       call, call::ReplyPart{.bytes = bytes,
                             .code = retrieval.is_meta ? ReplyCode::MetaVa : of_values,
                             .is_first = is_first,
-                            .is_last = is_last});
+                            .is_last = is_last,
+                            .is_sure = true});
 }
 
 Delivery& StoreTarget::need_delivery(call::Call& call, Delivery*& delivery) {

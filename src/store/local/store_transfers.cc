@@ -20,6 +20,37 @@ std::string_view keep(std::string_view text, std::span<char> place) noexcept {
 
 }  // namespace
 
+bool offer_pieces(call::Call& call, std::string_view head, const store::ItemRef& pieces,
+                  std::array<std::string_view, 2> tail) {
+  // This covers 1 MiB. A socket would not take more at once, and the sink cannot pause these bytes.
+  constexpr std::size_t kPiecesMax = 129;
+  std::array<std::string_view, kPiecesMax + 3> runs{head};
+  std::size_t count = 1;
+  for (const store::Piece* piece = pieces.peek(); piece != nullptr;
+       piece = store::next_piece(*piece)) {
+    if (count > kPiecesMax) {
+      return false;
+    }
+    runs[count++] = piece->view();
+  }
+  runs[count++] = tail[0];
+  runs[count++] = tail[1];
+  return call.sink->take_runs(call, std::span(runs).first(count));
+}
+
+bool Delivery::offer_value(std::string_view head) {
+  const bool ends = !retrieval_.is_meta && retrieval_.keys.rest().empty();
+  if (!offer_pieces(*call_, head, pieces_,
+                    {std::string_view(rest_.data(), rest_bytes_), ends ? "\r\nEND\r\n" : "\r\n"})) {
+    return false;
+  }
+  retrieval_.has_begun = true;
+  retrieval_.has_ended = ends;
+  has_value_ = false;
+  pieces_.release();
+  return true;
+}
+
 void Delivery::take_value(const store::ItemView& item) noexcept {
   pieces_ = item.pin();
   rest_bytes_ = keep(item.value, rest_).size();

@@ -27,6 +27,11 @@ namespace kvferry::local {
 
 class StoreTarget;
 
+/// Offers `head`, the remaining `pieces` and `tail` to the sink of `call`, which then needs no copy
+/// of them. Returns whether it has taken them; see call::ReplySink::take_runs().
+bool offer_pieces(call::Call& call, std::string_view head, const store::ItemRef& pieces,
+                  std::array<std::string_view, 2> tail);
+
 /// The progress of a retrieval or an mg.
 struct Retrieval {
   memcache::KeyWalker keys{std::string_view{}};  // Those still to be looked up.
@@ -35,6 +40,7 @@ struct Retrieval {
   bool is_touch = false;
   base::Instant exptime{};
   bool has_hit = false;
+  bool has_ended = false;  // END has left with the last value.
   bool has_begun = false;  // A part of the reply has been delivered.
 };
 
@@ -48,6 +54,8 @@ class Delivery final : public call::ReplySource {
 
   /// Copies or references the pieces of a large value. Its shard must be locked.
   void take_value(const store::ItemView& item) noexcept;
+  /// Delivers `head` and the whole value by offer_pieces(), if the sink takes them.
+  bool offer_value(std::string_view head);
   /// Copies the remaining keys, because the request's bytes do not outlive send().
   void keep_keys();
 

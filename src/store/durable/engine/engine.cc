@@ -215,6 +215,8 @@ base::Result<void> Engine::freeze() {
   active_->freeze();
   active_ = std::make_shared<WriteBuffer>();
   publish([this](Layers& layers) {
+    // Readers would lose a frozen buffer that is not in a table yet.
+    KVF_DCHECK(layers.frozen == nullptr && flushed_sequence_ == frozen_sequence_);
     layers.frozen = std::exchange(layers.active, active_);
     frozen_sequence_ = sequence_;
   });
@@ -240,6 +242,8 @@ base::Result<void> Engine::flush() {
 
 base::Result<void> Engine::flush_frozen(std::uint64_t sequence) {
   Layers frozen = snapshot()->layers();
+  // A table holds only committed batches, and its journal file is removed afterwards.
+  KVF_DCHECK(frozen.frozen != nullptr && sequence <= frozen.sequence);
   frozen.sequence = sequence;
   frozen.active = std::exchange(frozen.frozen, nullptr);
   const std::vector<const Entry*> entries = sorted_entries(frozen);

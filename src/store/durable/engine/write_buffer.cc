@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/check.h"
 #include "store/cache/key.h"
 
 namespace kvferry::durable {
@@ -53,6 +54,8 @@ std::vector<SortedKey> merge_keys(std::vector<SortedKey> one, const std::vector<
 }  // namespace
 
 void WriteBuffer::add(std::uint64_t sequence, std::string_view changes) {
+  // A frozen buffer is read without the lock.
+  KVF_DCHECK(!is_frozen_);
   std::array<std::pair<Change, std::uint64_t>, kInsertedTogether> hashed;
   for (std::size_t count = hashed.size(); count == hashed.size();) {
     for (count = 0; count < hashed.size(); ++count) {

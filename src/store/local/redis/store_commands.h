@@ -51,6 +51,11 @@ class StoreCommands {
   /// is below base::kStoreDatabases, and `now_ms` is the time of the store's clock.
   Outcome run(std::span<const std::string_view> args, std::uint32_t database, std::int64_t now_ms,
               resp::ReplyWriter& reply);
+  /// While this is on, a read leaves the pieces of a large value out of its reply. They belong
+  /// after the first line, and the caller must take them from lent_pieces(). It is only for one
+  /// GET.
+  void lend_pieces(bool is_on) noexcept { lends_pieces_ = is_on; }
+  store::ItemRef& lent_pieces() noexcept { return lent_pieces_; }
   /// Adds the shards of the items that run() would touch.
   void add_shards(std::span<const std::string_view> args, std::uint32_t database,
                   store::ShardSet& shards);
@@ -178,6 +183,8 @@ class StoreCommands {
 
   store::Store& store_;
   StoreCommandStats* stats_;
+  bool lends_pieces_ = false;
+  store::ItemRef lent_pieces_;
   store::ItemCopy copy_;
   std::string value_;  // During an edit, the old value and then the new one.
   std::string old_value_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <fmt/format.h>
+#include <utility>
 
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/set_options.h"
@@ -24,11 +25,13 @@ struct ValueReader {
   resp::ReplyWriter& reply;
   std::string& rest;
   store::ItemRef pieces;
+  std::size_t value_bytes = 0;
 
   void on_item(const store::ItemView& item) {
     if (item.is_large) {
       rest.assign(item.value);
       pieces = item.pin();
+      value_bytes = item.value_bytes;
     } else {
       reply.bulk(item.value);
     }
@@ -69,12 +72,17 @@ void StoreCommands::write_value(Request& request, std::string_view key) {
   if (!reader.pieces) {
     return;
   }
-  old_value_.clear();
-  while (reader.pieces.has_more()) {
-    old_value_.append(reader.pieces.take());
+  const bool is_lent = lends_pieces_;
+  std::string* const text =
+      request.reply.begin_bulk(reader.value_bytes, is_lent ? value_.size() : reader.value_bytes);
+  if (text == nullptr) {
+    return;
   }
-  old_value_.append(value_);
-  request.reply.bulk(old_value_);
+  if (is_lent) {
+    lent_pieces_ = std::exchange(reader.pieces, {});
+  }
+  reader.pieces.append_to(*text);
+  text->append(value_).append("\r\n");
 }
 
 bool StoreCommands::store_value(Request& request, std::string_view key, std::string_view value,
