@@ -143,6 +143,12 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   Tail& tail = context_.journal.tail();
   const Tuning& tuning = context_.tuning;
   const base::SteadyTime now = context_.now;
+  // The window is the distance between the first two, and a confirmation beyond the log would
+  // commit an entry before it exists.
+  KVF_DCHECK(follower.stored <= follower.sent && follower.sent <= tail.last().sequence);
+  KVF_DCHECK(std::max({follower.confirmed, follower.due, follower.unsynced}) <=
+             tail.last().sequence);
+  KVF_DCHECK(follower.sent_round <= round_);
   if (!keeps_up(index)) {
     follower.fit_since.reset();
   }

@@ -15,6 +15,8 @@ namespace kvferry::convergence::log {
 class ProgressTracker {
  public:
   /// What the leader has sent to one follower, and has learned from its Progress messages.
+  /// Invariant: stored <= sent <= the end of the log, which no other position exceeds either. After
+  /// a gap, `stored` may fall below `confirmed`, which never falls because commits rest on it.
   struct FollowerProgress {
     Sequence sent = 0;
     Sequence stored = 0;     // Also by a follower that is copying.

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::convergence {
 
 void CallbackOrder::on_arrival(std::size_t server, OperationPtr operation) {
   ++operation->arrivals;
+  KVF_DCHECK(operation->arrivals <= operation->server_count);  // Each server answers once.
   queues_[server].push_back(std::move(operation));
   while (const OperationPtr due = find_due()) {
     std::size_t left = due->server_count;
@@ -19,6 +22,7 @@ void CallbackOrder::on_arrival(std::size_t server, OperationPtr operation) {
     for (std::size_t i = 0; i < queues_.size() && left > 0; ++i) {
       left -= std::erase(queues_[i], due);
     }
+    KVF_DCHECK(left == 0);  // A callback that stayed in a queue would run twice.
     due->finish();
   }
 }

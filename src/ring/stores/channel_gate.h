@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/stores/channel.h"
 
 namespace kvferry::convergence {
@@ -32,6 +33,8 @@ class ChannelGate {
 
   /// Sends the queued groups, or reports them as lost within this call.
   void release(StoreChannel& channel, bool is_lost) {
+    // Only the holder may end its turn, or another group could run between its two parts.
+    KVF_DCHECK(is_held_);
     is_held_ = false;
     while (!is_held_ && !queued_.empty()) {
       Group group = std::move(queued_.front());

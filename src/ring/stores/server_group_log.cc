@@ -143,6 +143,8 @@ class DividedRequests : public DividedWork<LogExecuted> {
   };
 
   void add_part(std::size_t server, const LogRequest& request) {
+    // Only one server can make a transaction atomic.
+    KVF_DCHECK(!request.is_joined || !shares[server].is_empty);
     add(server, routes_.back().step, request, request.kind != LogRequest::Kind::Read);
     servers_.push_back(server);
     ++routes_.back().count;
@@ -243,6 +245,8 @@ class DividedEffects : public DividedWork<LogApplied> {
     LogApplied whole{.outcome = outcome, .missed = std::move(apart_)};
     std::vector<std::size_t> taken(shares.size());
     for (const std::size_t server : written_on_) {
+      // A server reports on every written key, or the digests would count records twice.
+      KVF_DCHECK(taken[server] < shares[server].result.had_record.size());
       whole.had_record.push_back(shares[server].result.had_record[taken[server]++]);
     }
     for (std::size_t server = 0; server < shares.size(); ++server) {

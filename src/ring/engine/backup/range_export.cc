@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 
+#include "core/base/check.h"
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
@@ -175,6 +176,9 @@ void RangeExport::answer(bool is_last) {
   for (; !chunks_.empty() && bytes < 4 * kExportPageBytes; chunks_.pop_front()) {
     bytes += reply.chunks.emplace_back(std::move(chunks_.front())).size();
   }
+  // A backup that ended before the walk would lack keys without an error.
+  KVF_DCHECK(!is_last || !error_.empty() ||
+             (has_position_ && listed_.empty() && cursor_ >= node_.records.segment_count()));
   backlog_bytes_ -= bytes;
   reply.is_last = is_last && chunks_.empty() && error_.empty();
   is_answering_ = false;

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
@@ -53,6 +54,10 @@ void LocalReplica::note_logged(std::string_view key, const Version& before, cons
 }
 
 void LocalReplica::write(const Write& write, Store::Done<Written> done) {
+  // Without its locks, a log or a repair could change a key between the check of its version and
+  // this write.
+  KVF_DCHECK(node_.side_lock.is_held_by(SideLock::Side::Keys));
+  KVF_DCHECK(write.keys.empty() || !locks_.is_free(write.keys.front()));
   node_.store.write(write, [this, keys = write.keys, before = write.before, version = write.version,
                             done = std::move(done)](Written&& written) mutable {
     for (std::size_t i = 0; written.outcome == StoreOutcome::Done && i < keys.size(); ++i) {
@@ -102,6 +107,8 @@ void LocalReplica::install_wave(std::vector<KeyedItem> items, std::span<const Ve
   std::vector<Change> changes;
   changes.reserve(items.size());
   for (std::size_t i = 0; i < items.size(); ++i) {
+    // A write since the key's inspection would otherwise be overwritten by an older value.
+    KVF_DCHECK(!locks_.is_free(items[i].key));
     before_install(items[i].key, items[i].item);
     changes.push_back({items[i].key, before[i], items[i].item.version});
   }
@@ -116,6 +123,8 @@ void LocalReplica::install_wave(std::vector<KeyedItem> items, std::span<const Ve
 
 void LocalReplica::erase(const std::string& key, const Version& before,
                          Store::Done<StoreOutcome> done) {
+  // The decision to erase holds only while no other operation can write the key.
+  KVF_DCHECK(!locks_.is_free(key));
   node_.store.erase(key, [this, key, before, done = std::move(done)](StoreOutcome outcome) mutable {
     if (outcome == StoreOutcome::Done) {
       note_change(key, before, {});

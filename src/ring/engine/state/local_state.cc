@@ -530,6 +530,8 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
     on_store_closed("the store refused to be flushed; allow FLUSHDB, and restart the node");
     return;
   }
+  // The store must not be ahead of the epoch in which the node exchanges data.
+  KVF_DCHECK(epoch <= epoch_);
   state_.epoch = epoch;
   knows_store_epoch_ = true;
   if (epoch != epoch_) {

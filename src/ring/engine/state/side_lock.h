@@ -44,6 +44,8 @@ class SideLock {
     is_admitting_ = false;
   }
 
+  bool is_held_by(Side side) const noexcept { return inside_ != 0 && side_ == side; }
+
  private:
   bool admit(Side side) noexcept {
     if (inside_ != 0 && side != side_) {

@@ -24,6 +24,8 @@ void RedisSession::expect(std::size_t count, base::Millis extra_time,
   }
   waiters_.emplace_back().begin = [this, count, extra_time, commands = std::exchange(unsent_, {}),
                                    finish = std::move(done)]() mutable {
+    // Other operations must see only settled records.
+    KVF_DCHECK(reservations_ == 0);
     prepare_();
     reserved().send(commands);
     reserved().expect(count, extra_time, std::move(finish));
@@ -41,6 +43,8 @@ void RedisSession::reserve(base::Callback<void()> begin) {
 
 void RedisSession::release() {
   KVF_CHECK(reservations_ > 0);
+  // A group that was half composed would be sent in two parts, which are not atomic.
+  KVF_DCHECK(unsent_.empty());
   --reservations_;
   while (!waiters_.empty() && (reservations_ == 0 || waiters_.front().reserves)) {
     Waiter next = std::move(waiters_.front());

@@ -43,6 +43,8 @@ ReplayRules Applier::rules() const {
 void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
                   base::Callback<void()> done) {
   owner_ = std::move(owner);
+  // Entries apply in order, so the earlier work must have ended.
+  KVF_DCHECK(installs_.empty() && doubtful_.empty());
   work_ = &work;
   done_ = std::move(done);
   is_forced_ = is_forced;
@@ -232,12 +234,16 @@ void Applier::apply_effects() {
 }
 
 void Applier::store(bool is_exact, Next next) {
+  // A log takes no locks on keys, so no operation on locked keys may be under way.
+  KVF_DCHECK(node_.side_lock.is_held_by(SideLock::Side::Logs));
   hard_state_ = work_->hard_state;
   hard_state_.standing =
       is_exact ? hard_state_.standing : std::max(hard_state_.standing, log::Standing::Copying);
   work_->advance(hard_state_);
   hard_state_bytes_.clear();
   Encoder(hard_state_bytes_).put(hard_state_);
+  // A store that has lost its data since must not receive a position.
+  KVF_DCHECK(node_.state.generation() == generation_);
   node_.store.apply(
       {.slot = slot_,
        .hard_state = hard_state_bytes_,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/replica/replay_plan.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/node_context.h"
@@ -233,6 +234,11 @@ void Executor::execute(base::Callback<void()> done) {
       Encoder(provisional_bytes_).put(hard_state_);
     }
   }
+  // A log takes no locks on keys, so no operation on locked keys may be under way.
+  KVF_DCHECK(!work.saves_hard_state || node_.side_lock.is_held_by(SideLock::Side::Logs));
+  // Only a store with exactly the data of its position may run requests.
+  KVF_DCHECK(work.hard_state.standing == log::Standing::Current &&
+             node_.state.generation() == generation_);
   node_.store.execute({.slot = slot_,
                        .hard_state = hard_state_bytes_,
                        .provisional_state = provisional_bytes_,
@@ -300,6 +306,8 @@ void Executor::on_executed(LogExecuted executed) {
     auto& [submission, entry] = work_->jobs[i];
     entry.replies = std::move(executed.steps[i].replies);
     entry.effects = std::move(executed.steps[i].effects);
+    // A read gets no entry, so the followers would never receive its effects.
+    KVF_DCHECK(!submission.is_read || entry.effects.empty());
     log::Sequence& sequence = entry.position.sequence;
     for_each_in(entry.effects, effect_, [&] { note(steps_[i].version, sequence); });
     if (is_done && submission.is_read && sequence > work_->committed) {
