@@ -1,4 +1,4 @@
--- The settings of `luacheck src`, which ./test runs.
+-- The settings of `luacheck src`, which ./test --full runs.
 max_line_length = 130
 
 files["src/ring/stores/redis_log/lua"] = {

@@ -2,7 +2,7 @@
 """Measures job queues on a ring of three racks beside one Redis server, and the CPU time that blocked clients cost an idle ring.
 
 The ring has the files of `ring init --store redis`, and all Redis servers have `appendfsync always`. KVFERRY_BINARY names the
-program. `./test` installs the frameworks.
+program. `./test --full` installs the frameworks.
 """
 
 import argparse

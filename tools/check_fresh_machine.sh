@@ -1,11 +1,11 @@
 #!/bin/bash
 # Proves the quick start on a machine that has nothing: a minimal Debian 12 in a folder, into which the committed tree
-# is cloned, where ./run installs, builds, starts and answers, and where ./test can run.
+# is unpacked from a tarball, where ./run installs, builds, starts and answers, and where ./test can run.
 #
-# Usage (as root): tools/check_fresh_machine.sh [--test | --test-all] [--cache FOLDER] [--sources FILE]
+# Usage (as root): tools/check_fresh_machine.sh [--test | --test-full | --test-all] [--cache FOLDER] [--sources FILE]
 #                                                [--root FOLDER] [--keep]
 #
-#   --test, --test-all     run ./test, or ./test --all, in it as well
+#   --test                 run ./test in it as well; --test-full and --test-all pass --full or --all
 #   --cache FOLDER         keep what the compiler made in FOLDER, for the next machine like this one
 #   --sources FILE         apt sources for Debian 12; without it, those of this machine that name bookworm
 #   --root FOLDER          use the system in FOLDER, made there when it is absent, and leave it there
@@ -20,6 +20,7 @@ run_tests='' test_arguments=() cache='' sources='' root='' keep=''
 while [ $# -gt 0 ]; do
   case $1 in
     --test | --test-quick) run_tests=yes ;;
+    --test-full) run_tests=yes test_arguments=(--full) ;;
     --test-all) run_tests=yes test_arguments=(--all) ;;
     --cache) cache=$(realpath "${2:?}"); shift ;;
     --sources) sources=${2:?}; shift ;;
@@ -101,14 +102,12 @@ if [ ! -d "$root/etc" ]; then
 fi
 hand_over
 
-say "cloning the committed tree"
+say "unpacking the committed tree"
 rm -rf --one-file-system "$root/kvferry"
-git -c safe.directory="$here" clone -q --no-hardlinks "$here" "$root/kvferry"
+git -c safe.directory="$here" -C "$here" archive --prefix=kvferry/ HEAD | tar -x -C "$root"
 
 say "./run --version: installs and builds"
-begin=$SECONDS
-enter /kvferry/run --version
-echo "took $((SECONDS - begin)) s"
+time enter /kvferry/run --version
 
 say "./run, then a round trip on 127.0.0.1:11211"
 # shellcheck disable=SC2016  # Expanded inside.
@@ -131,6 +130,12 @@ END" ] || { echo "wrong answer"; exit 1; }
 
 if [ -n "$run_tests" ]; then
   say "./test ${test_arguments[*]}"
-  enter /bin/bash -c 'cd /kvferry && exec ./test "$@"' bash "${test_arguments[@]}"
+  objects() { find "$root/kvferry/build/release/src" -name '*.o' -printf '%T@ %p\n' | sort; }
+  objects >"$scratch/built"
+  time enter /bin/bash -c 'cd /kvferry && ./test "$@"; exit' bash "${test_arguments[@]}"
+  if objects | comm -13 - "$scratch/built" | grep .; then
+    echo "check_fresh_machine: ./test has compiled these again" >&2
+    exit 1
+  fi
 fi
 say "passed"

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Installs the Debian packages of the named groups, and only what is missing.
 #
-# Usage: tools/install.sh GROUP...      groups: run build package lint test guest
+# Usage: tools/install.sh GROUP...      groups: run quick build package lint test guest
 #
-# Says nothing when all is there. Needs root or sudo only when something is missing. No service that it
+# Says nothing when all is there. Needs root or sudo only when a required package is missing. No service that it
 # installs is started or enabled. Without apt, it only checks the group run.
 set -eu
 
@@ -14,9 +14,13 @@ if ! command -v apt-get >/dev/null 2>&1; then
   exit 1
 fi
 
-# What building and trying the program takes. netcat is for the quick start of README.md.
-run="g++ cmake ninja-build pkg-config liburing-dev libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev nlohmann-json3-dev librocksdb-dev libjs-chart.js netcat-openbsd"
+# What building and trying the program takes. It can do without the optional packages; netcat is for the quick start of README.md.
+optional="liburing-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev librocksdb-dev libjs-chart.js netcat-openbsd"
+run="g++ cmake ninja-build pkg-config libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev nlohmann-json3-dev $optional"
+# What ./test needs without options. Any Redis or Valkey will do.
+quick="libgtest-dev libgmock-dev python3 python3-pytest python3-pytest-xdist python3-redis python3-rq python3-pymemcache"
+command -v memcached >/dev/null 2>&1 || quick="$quick memcached"
+command -v redis-server >/dev/null 2>&1 || command -v valkey-server >/dev/null 2>&1 || quick="$quick redis-server"
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # What tools/package needs beyond that.
@@ -44,6 +48,7 @@ missing=
 for group in "$@"; do
   case $group in
     run) packages=$run ;;
+    quick) packages=$quick ;;
     build) packages=$build ;;
     package) packages=$packaging ;;
     guest) packages=$guest ;;
@@ -55,7 +60,7 @@ for group in "$@"; do
       command -v npm >/dev/null 2>&1 || packages="$packages npm"
       ;;
     *)
-      echo "tools/install.sh: unknown group $group; groups are run, build, package, lint, test, guest" >&2
+      echo "tools/install.sh: unknown group $group; groups are run, quick, build, package, lint, test, guest" >&2
       exit 2
       ;;
   esac
@@ -65,17 +70,24 @@ for group in "$@"; do
 done
 [ -n "$missing" ] || exit 0
 
-echo "kvferry installs these Debian packages, which needs root:$missing" >&2
-
 as_root=
 if [ "$(id -u)" -ne 0 ]; then
-  command -v sudo >/dev/null 2>&1 || {
-    echo "This is not root, and there is no sudo. As root:" >&2
+  as_root=sudo
+  required=
+  for package in $missing; do
+    case " $optional " in *" $package "*) ;; *) required=yes ;; esac
+  done
+  if [ -z "$required" ] && ! sudo -n true 2>/dev/null; then
+    echo "kvferry goes on without these optional packages. To add them, run this as root:" >&2
+    echo "  apt-get install --no-install-recommends$missing" >&2
+    exit 0
+  elif ! command -v sudo >/dev/null 2>&1; then
+    echo "Packages are missing, but this is not root, and there is no sudo. As root:" >&2
     echo "  apt-get install --no-install-recommends$missing" >&2
     exit 1
-  }
-  as_root=sudo
+  fi
 fi
+echo "kvferry installs these Debian packages, which needs root:$missing" >&2
 
 # Debian starts a server when its package is installed. The tests start their own, and a memcached on its usual port
 # would stand in kvferry's way, so services stay off during this installation (unless a policy is already in place).

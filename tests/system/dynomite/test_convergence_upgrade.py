@@ -17,9 +17,9 @@ from support.history import VALUE_STEP, Request, Workload
 from support.kvferry import run
 from support.memcached import Memcached
 from support.redis import ReplyError
+from support.releases import OLD_BINARY
 from support.ring import WORKERS, engine_in_turn
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 WITHOUT_CONVERGENCE = dict.fromkeys(["convergence", "repair_interval"])
 # What the three racks hold before the upgrade, and the value that adoption chooses. In a tie it takes the first rack that
 # has finished its recovery, so any of the values may win.

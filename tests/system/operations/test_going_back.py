@@ -14,16 +14,16 @@ from support.faulty_ring import FaultyRing, restarted
 from support.kvferry import ROOT, pool, program, store
 from support.ports import free_port
 from support.process import Process
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.upgrades import Lineage, Traffic
 
 CHANGELOG = ROOT / "CHANGELOG.md"
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
 
-pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+pytestmark = needs_release()
 
 
 def old_release():

@@ -1,9 +1,11 @@
 """The commands of README.md, and those of the manual that run from the repository, as they stand there.
 
 They use fixed ports, so they run in a network namespace of their own, where nothing else listens. Where the kernel does
-not let us make one, they are skipped.
+not let us make one, they run on the host if its ports are free.
 """
 
+import contextlib
+import functools
 import os
 import re
 import shutil
@@ -14,6 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from support.process import is_listening, wait_for
+
 ROOT = Path(__file__).resolve().parents[3]
 README = ROOT / "README.md"
 PROXY = ROOT / "docs/proxy.md"
@@ -23,6 +27,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
 
+PORTS = [8502, 8512, 8522, 9115, 9116, 11211, 11212, 11213, 11214, 11321, 11322, 11341, 11342, 22121, 22122]
 # Who is not root needs a user namespace as well. They stay who they are in it, as memcached behaves differently for root.
 AS_USER = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
 ENTER = ["unshare", "--net", *AS_USER, "--pid", "--fork", "--kill-child"]
@@ -39,6 +44,15 @@ def enter(*command):
     return [*ENTER, "/usr/bin/python3", "-c", LOOPBACK_UP, *command]
 
 
+@functools.cache
+def has_namespaces() -> bool:
+    return subprocess.run(enter("true"), capture_output=True, timeout=60).returncode == 0
+
+
+def taken_ports() -> list:
+    return [port for port in PORTS if is_listening(port)]
+
+
 @pytest.fixture(scope="module", autouse=True)
 def needs():
     if os.environ.get("KVFERRY_BUILD", "release") != "release":
@@ -47,14 +61,14 @@ def needs():
         pytest.skip("no release build; the commands would build one")
     if shutil.which("nc") is None:
         pytest.skip("no nc")
-    refused = subprocess.run(enter("true"), capture_output=True, text=True, timeout=60)
-    if refused.returncode != 0:
-        pytest.skip("no network namespace: " + refused.stderr.strip())
+    if not has_namespaces() and taken_ports():
+        pytest.skip("there is no network namespace, and other programs listen on %s" % taken_ports())
 
 
 def run_script(script: str, seconds: float = 120) -> str:
     """Runs a script in a fresh namespace; what it started there ends with it."""
-    child = subprocess.Popen(enter("bash", "-c", script), cwd=ROOT, stdin=subprocess.DEVNULL,
+    argv = ["bash", "-c", script]
+    child = subprocess.Popen(enter(*argv) if has_namespaces() else argv, cwd=ROOT, stdin=subprocess.DEVNULL,
                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
     try:
         output, _ = child.communicate(timeout=seconds)
@@ -62,6 +76,10 @@ def run_script(script: str, seconds: float = 120) -> str:
         os.killpg(child.pid, signal.SIGKILL)
         output, _ = child.communicate()
         pytest.fail("the commands did not end:\n" + output)
+    if not has_namespaces():
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(child.pid, signal.SIGKILL)
+        wait_for(lambda: not taken_ports(), 60, "the servers have ended")
     assert child.returncode == 0, output
     return output
 
@@ -74,7 +92,7 @@ def check_session(servers: str, block: str):
     """Types the lines of `block` that begin with "$", and expects the others as their output. "..." stands for any lines."""
     commands = "".join(re.findall(r"(?m)^\$ (.*\n)", block))
     shown = re.sub(r"(?m)^\$ .*\n", "", block)
-    as_on_a_terminal = 'redis-cli() { command redis-cli --no-raw "$@"; }\n'
+    as_on_a_terminal = 'redis-cli() { command %s --no-raw "$@"; }\n' % (shutil.which("redis-cli") or "valkey-cli")
     output = run_script(as_on_a_terminal + servers + once_connected(commands), 600)
     assert re.fullmatch("(.*\n)*".join(map(re.escape, shown.split("...\n"))), output), output
 

@@ -11,13 +11,13 @@ import pytest
 from support.converging_ring import PATIENCE_SECONDS, name_of, write_every_type
 from support.faulty_ring import FaultyRing, restarted, upgraded_in_place
 from support.history import COMMANDS, Workload
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.serial_history import SerialWorkload
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 STRING_COMMANDS = [(kind, command) for kind, command in COMMANDS if kind in ("counter", "register", "mixed")]
 
-pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY does not name a release that speaks only protocol 1")
+pytestmark = needs_release("0.1.0")
 
 
 def start_released(ring, node):

@@ -11,14 +11,14 @@ from unittest import mock
 import pytest
 
 from support.faulty_ring import restarted, upgraded_in_place
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes, numbered
 from support.upgrades import Traffic
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 PAUSE_SECONDS = 0.01
 
-pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+pytestmark = needs_release()
 
 
 @contextlib.contextmanager
@@ -92,6 +92,7 @@ def test_an_upgraded_ring_goes_back_node_by_node(tmp_path, store):
 
 
 @pytest.mark.parametrize("store", ["durable", "memory"])
+@needs_release("0.4.0")
 def test_databases_and_long_keys_are_refused_until_the_last_node_is_upgraded(tmp_path, store):
     requests = [(1, "SET", "k", "v"), (0, "SET", "k" * 251, "v"), (0, "SET", "", "v"),
                 (0, "EVAL", "return redis.call('SET', ('k'):rep(300), 'v')", 0)]

@@ -12,11 +12,11 @@ from support.faulty_ring import FaultyRing, restarted
 from support.kvferry import program
 from support.memcached import Memcached
 from support.pooled_ring import DurableStore
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.wire import storage
 
 LARGE = os.urandom(2_000_000)
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 
 
 class LimitedRing(FaultyRing):
@@ -29,7 +29,7 @@ class LimitedRing(FaultyRing):
 @pytest.mark.parametrize("binary, store_keys", [
     pytest.param(program(), "  store: {item_size_max: 1mb}\n", id="setting"),
     pytest.param(OLD_BINARY, "", id="release",
-                 marks=pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release"))])
+                 marks=needs_release("0.3.0"))])
 def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary, store_keys):
     with LimitedRing(tmp_path, io, kind="durable-redis") as ring:
         ring.store_keys = store_keys

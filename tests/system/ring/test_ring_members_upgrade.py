@@ -12,13 +12,13 @@ import pytest
 from support.converging_ring import name_of
 from support.faulty_ring import FaultyRing, restarted, upgraded_in_place
 from support.history import COMMANDS, Workload
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.serial_history import SerialWorkload
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 STRING_COMMANDS = [(kind, command) for kind, command in COMMANDS if kind in ("counter", "register", "mixed")]
 
-pytestmark = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+pytestmark = needs_release()
 
 
 def identities(ring) -> set:

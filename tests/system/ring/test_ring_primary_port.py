@@ -13,11 +13,11 @@ from support.certificates import Authority
 from support.faulty_ring import frozen, killed, upgraded_in_place
 from support.kvferry import program
 from support.redis import value_of
+from support.releases import OLD_BINARY
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
 from support.sentinel_writers import start_writer, wait_for_writes
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 REPLICA_FIELDS = [b"flags", b"role-reported", b"master-link-status", b"master-host", b"master-port"]
 
 

@@ -17,16 +17,16 @@ from support.faulty_ring import FaultyRing
 from support.kvferry import Kvferry
 from support.process import wait_for
 from support.redis import request
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.slow_disk import SlowDisk
 from support.wire import Wire, storage
 
 FIXTURE = Path(__file__).resolve().parents[2] / "data/durable/layout3.tar.gz"
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 KEYS = 20_000
 BATCH = 500
 FAR_MS = 4_000_000_000_000
-needs_old_binary = pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+needs_old_binary = needs_release("0.3.0")
 
 
 @pytest.fixture(name="start")

@@ -16,11 +16,11 @@ from support.kvferry import Kvferry, store as cache_pool
 from support.ports import free_port
 from support.process import IS_SANITIZED, wait_for
 from support.redis import RedisWire, ReplyError, request
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.script_stores import STORES, running_store
 from support.wire import Wire
 
-OLD_BINARY = os.environ.get("KVFERRY_OLD_BINARY")
 RING_KINDS = ["embedded-redis", "durable-redis"]
 WORKERS = "kvferry:\n  workers: 4\n"
 ACCOUNTS = ["account:%d" % number for number in range(20)]
@@ -229,7 +229,7 @@ def test_a_ring_without_convergence_refuses_scripts(tmp_path):
             assert client.value("GET", "runs") is None
 
 
-@pytest.mark.skipif(not OLD_BINARY, reason="KVFERRY_OLD_BINARY names no earlier release")
+@needs_release("0.3.0")
 @pytest.mark.parametrize("kind", RING_KINDS)
 def test_a_ring_refuses_scripts_until_its_last_member_is_upgraded(tmp_path, kind):
     script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "runs"]
