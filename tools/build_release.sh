@@ -5,14 +5,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-case ${1:-0.5.0} in
-  0.1.0) commit=84ed51b ;;
-  0.2.0) commit=92d2034 ;;
-  0.3.0) commit=dcbafb83 ;;
-  0.4.0) commit=97724a04 ;;
-  0.5.0) commit=073708d3 ;;
-  *) echo "build_release: $1 is not a release; CHANGELOG.md lists them" >&2; exit 2 ;;
-esac
+commit=$(awk -v wanted="${1:-}" 'wanted == "" || $1 == wanted { commit = $2 } END { print commit }' tools/releases.txt)
+[ -n "$commit" ] || { echo "build_release: $1 is not a release; tools/releases.txt lists them" >&2; exit 2; }
 
 folder=${XDG_CACHE_HOME:-$HOME/.cache}/kvferry/releases/$commit
 if ! "$folder/kvferry" --version >/dev/null 2>&1; then

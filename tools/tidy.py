@@ -96,7 +96,9 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
         print("tidy: the history has no commit to compare with, so nothing is linted; name files, or give --all", file=sys.stderr)
         return []
     if folder := passed_commits_folder():
-        base = changes.latest_of(root, base, {entry.name for entry in folder.iterdir()})
+        # A release has passed the linter too, which a new machine has no record of.
+        released = {word for file in root.glob("tools/releases.txt") for word in file.read_text().split()}
+        base = changes.latest_of(root, base, released | {entry.name for entry in folder.iterdir()})
     print(f"tidy: comparing with {base[:12]}", file=sys.stderr)
     return changes.changed_files(root, base)
 
