@@ -49,16 +49,19 @@ def start_pair(role: str, is_redis: bool, valkey: str, ends: contextlib.ExitStac
 
     def start_proxy(port: int, *words: object) -> Server:
         file = folder / f"{port}.yml"
-        file.write_text(f"main:\n  listen: 127.0.0.1:{port}\n  redis: {str(is_redis).lower()}\n  servers:\n   - 127.0.0.1:{backend}:1\n")
+        file.write_text(f"main:\n  listen: 127.0.0.1:{port}\n  redis: {str(is_redis).lower()}\n"
+                        f"  servers:\n   - 127.0.0.1:{backend}:1\n")
         return start(port, *words, "-c", file)
 
     if role == "proxy":
         start_plain(backend)
-        return [start_proxy(own, program(), "--workers", 1), start_proxy(other, "nutcracker", "-a", "127.0.0.1", "-s", free_port())]
+        return [start_proxy(own, program(), "--workers", 1),
+                start_proxy(other, "nutcracker", "-a", "127.0.0.1", "-s", free_port())]
     store = [program(), "--workers", 1, "--listen", f"127.0.0.1:{own}"]
     if role == "cache":
         return [start(own, *store, "--memory", "256MB"), start_plain(other)]
-    return [start(own, *store, "--data-dir", folder / "data"), start_plain(other, "--appendonly", "yes", "--appendfsync", "always")]
+    return [start(own, *store, "--data-dir", folder / "data"),
+            start_plain(other, "--appendonly", "yes", "--appendfsync", "always")]
 
 
 def cpu_seconds(server: Server) -> float:
@@ -82,8 +85,9 @@ def measure(role: str, is_redis: bool, size: int, options: argparse.Namespace) -
         for server in ours, theirs:
             cost(server, "fill", load)
         load["seconds"] = options.seconds
-        return {operation: spread([cost(ours, operation, load) / cost(theirs, operation, load) for _ in range(options.reps)])
-                for operation in OPERATIONS}
+        cells = {operation: spread([cost(ours, operation, load) / cost(theirs, operation, load) for _ in range(options.reps)])
+                 for operation in OPERATIONS}
+    return cells
 
 
 def main() -> None:

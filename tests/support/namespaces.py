@@ -7,6 +7,7 @@ are gone with the test however it ends. The machine's own network is never touch
 import contextlib
 import ctypes
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -38,7 +39,7 @@ def refusal() -> str:
             _check(LIBC.unshare(CLONE_NEWNET))
     except OSError as error:
         return str(error)
-    return ""
+    return "" if shutil.which("ip") and shutil.which("nft") else "ip or nft is missing; ./test --full installs them"
 
 
 class Namespace:

@@ -45,5 +45,6 @@ def test_the_workers_of_64_cpus_get_ports_of_their_own():
 def test_without_root_only_a_required_package_stops_the_build(tmp_path, missing, status):
     scripts = {"id": "echo 1000", "uname": "", "apt-get": "exit 9", "dpkg-query": '[ "$4" = %s ] || echo installed' % missing}
     write(tmp_path, {name: "#!/bin/sh\n" + text for name, text in scripts.items()})
-    done = subprocess.run([ROOT / "tools/install.sh", "run"], env={"PATH": os.fspath(tmp_path)}, capture_output=True, text=True, check=False)
+    done = subprocess.run([ROOT / "tools/install.sh", "run"], env={"PATH": os.fspath(tmp_path)},
+                          capture_output=True, text=True, check=False)
     assert done.returncode == status and done.stderr.endswith("--no-install-recommends %s\n" % missing)

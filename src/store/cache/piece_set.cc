@@ -57,6 +57,7 @@ void* PieceSet::release(Piece* piece) noexcept {
   carrier->free = piece;
   ++free_count_;
   if (carrier->live == kPiecesPerFrame) {
+    KVF_DCHECK(partial_.empty() || partial_.front()->is_linked());  // The analyzer needs this.
     partial_.push_front(*carrier);
   }
   if (--carrier->live > 0) {

@@ -37,7 +37,8 @@ def test_idle_workers_do_not_count_as_waiting_for_a_disk(tmp_path, cleanup):
     server = Kvferry(tmp_path, store(), "uring", "--workers", workers)
     cleanup.add(server.stop)
     wait_idle(server)
-    wait_for(lambda: int(re.search(r"procs_blocked (\d+)", Path("/proc/stat").read_text())[1]) < workers / 2, 60, "few threads wait")
+    wait_for(lambda: int(re.search(r"procs_blocked (\d+)", Path("/proc/stat").read_text())[1]) < workers / 2,
+             60, "few threads wait for a disk")
 
 
 @pytest.mark.parametrize("role", ["cache", "durable", "proxy"])

@@ -119,14 +119,15 @@ def test_clients_that_read_nothing_keep_the_limit_and_let_others_work(backend, k
     assert IS_SANITIZED or proxy.process.peak_rss_kb() - before < 64 << 10
 
 
-def start_route(kvferry, backend, megabytes, route="default: {failover: {children: [a, b]}}"):
-    pools = ["%s: {protocol: %s, timeout: 1h, servers: [%s]}\n" % (name, backend.protocol, backend.server.address) for name in "ab"]
-    return kvferry(limited(megabytes, "protocol: %s, %s" % (backend.protocol, route)) + "".join(pools))
+def start_route(kvferry, route, first, second):
+    pools = ["%s: {protocol: %s, timeout: 1h, servers: [%s]}\n" % (name, backend.protocol, backend.server.address)
+             for name, backend in (("a", first), ("b", second))]
+    return kvferry(limited(64, "protocol: %s, default: {%s: {children: [a, b]}}" % (first.protocol, route)) + "".join(pools))
 
 
 @pytest.mark.parametrize("route", ["failover", "allfastest", "allsync"])
 def test_a_route_refuses_the_part_of_a_reply_that_would_break_the_limit(backend, kvferry, wire, route):
-    proxy = start_route(kvferry, backend, 64, "default: {%s: {children: [a, b]}}" % route)
+    proxy = start_route(kvferry, route, backend, backend)
     client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
     client.send(backend.download(400)[0])
     wait_idle(proxy, backend.server)
@@ -140,7 +141,7 @@ def test_a_route_refuses_the_part_of_a_reply_that_would_break_the_limit(backend,
 
 def test_a_route_passes_on_more_than_the_limit_of_smaller_values(memcached, kvferry, wire):
     backend, value = Backend("memcache", memcached(), wire), b"s" * 10_000
-    proxy = start_route(kvferry, backend, 64)
+    proxy = start_route(kvferry, "failover", backend, backend)
     client, leaving, before = wire(proxy.port(), seconds=SECONDS), wire(proxy.port()), proxy.process.rss_kb()
     client.ask(*backend.write("large", value))
     client.send(wide_get(10_000) + backend.write("large", b"later")[0])
@@ -159,9 +160,9 @@ def test_a_route_passes_on_more_than_the_limit_of_smaller_values(memcached, kvfe
 
 
 def test_replies_that_a_route_keeps_for_a_frozen_child_keep_the_limit(memcached, kvferry, wire):
-    quick, frozen = (Backend("memcache", memcached(), wire).server for _ in range(2))
-    pools = ["%s: {protocol: memcache, timeout: 1h, servers: [%s]}\n" % pair for pair in (("a", quick.address), ("b", frozen.address))]
-    proxy = kvferry(limited(64, "default: {allsync: {children: [a, b]}}") + "".join(pools))
+    backends = [Backend("memcache", memcached(), wire) for _ in range(2)]
+    proxy = start_route(kvferry, "allsync", *backends)
+    quick, frozen = (backend.server for backend in backends)
     client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
     client.ask(wide_get(1), ITEM + b"END\r\n")
     frozen.freeze()
