@@ -45,7 +45,18 @@ void Link::release_answered() {
 }
 
 std::size_t Link::deliver(std::string_view bytes) {
-  return resp_ != nullptr ? deliver_resp(bytes) : deliver_memcache(bytes);
+  const auto deliver_run = [this](std::string_view run) {
+    return resp_ != nullptr ? deliver_resp(run) : deliver_memcache(run);
+  };
+  // A sink can pause only between parts, so a large receive is delivered in steps. Each step holds
+  // any line whole, because a parser must not get less than it has already seen.
+  constexpr std::size_t kStepBytes =
+      std::max({net::kReceiveBytes, resp::kReplyLineBytesMax, memcache::kReplyLineBytesMax}) + 1;
+  std::size_t taken = 0;
+  for (std::size_t step = 1; step != 0 && bytes.size() - taken > kStepBytes; taken += step) {
+    step = deliver_run(bytes.substr(taken, kStepBytes));
+  }
+  return taken + deliver_run(bytes.substr(taken));
 }
 
 std::size_t Link::deliver_memcache(std::string_view bytes) {
