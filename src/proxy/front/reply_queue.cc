@@ -108,6 +108,20 @@ bool ReplyQueue::take_runs(Call& call, std::span<const std::string_view> runs) {
   return true;
 }
 
+Flow ReplyQueue::on_out_of_room(Call& call, bool is_in_memory) {
+  if (stall_timer_ == nullptr) {
+    arm_stall_timer();
+  }
+  const bool pauses = must_pause(is_in_memory);
+  if (pauses) {
+    call.is_paused = true;
+    owner_.on_reply_paused(call);
+    watch_output();
+  }
+  owner_.on_output_grown();
+  return pauses ? Flow::Pause : Flow::Continue;
+}
+
 Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
   const bool is_shown = !is_closed_ && !call.is_hidden;
   if (!part.is_last) {
@@ -118,20 +132,7 @@ Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
       pass_stash_whole(call);
       write(part.bytes);
     }
-    if (is_closed_ || !is_out_of_room()) {
-      return Flow::Continue;
-    }
-    if (stall_timer_ == nullptr) {
-      arm_stall_timer();
-    }
-    const bool pauses = must_pause(part.is_sure);
-    if (pauses) {
-      call.is_paused = true;
-      owner_.on_reply_paused(call);
-      watch_output();
-    }
-    owner_.on_output_grown();
-    return pauses ? Flow::Pause : Flow::Continue;
+    return is_closed_ || !is_out_of_room() ? Flow::Continue : on_out_of_room(call, part.is_sure);
   }
   if (part.is_broken && is_shown &&
       (call.is_passed || (part.bytes.starts_with("-UNBLOCKED") && owner_.input().is_draining))) {

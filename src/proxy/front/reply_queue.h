@@ -121,6 +121,7 @@ class ReplyQueue {
 
  private:
   call::Flow on_front_reply(call::Call& call, const call::ReplyPart& part);
+  call::Flow on_out_of_room(call::Call& call, bool is_in_memory);
   call::Flow on_early_reply(call::Call& call, const call::ReplyPart& part);
   [[gnu::noinline]] void write_large(std::string_view bytes) {
     stream_->write_through({&bytes, 1});

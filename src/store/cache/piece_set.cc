@@ -47,6 +47,7 @@ Piece* PieceSet::copy_to_pack(const Piece& piece) noexcept {
   }
   Piece* const copy = try_acquire();
   KVF_CHECK(copy != nullptr);
+  KVF_DCHECK(!partial_.empty() && partial_.front()->is_linked());  // The frame of `piece` remains.
   *copy = piece;
   return copy;
 }
@@ -57,7 +58,6 @@ void* PieceSet::release(Piece* piece) noexcept {
   carrier->free = piece;
   ++free_count_;
   if (carrier->live == kPiecesPerFrame) {
-    KVF_DCHECK(partial_.empty() || partial_.front()->is_linked());  // The analyzer needs this.
     partial_.push_front(*carrier);
   }
   if (--carrier->live > 0) {

@@ -18,7 +18,7 @@ PACKAGING = ROOT / "packaging"
 
 def subcommands() -> list:
     """Reads the words from the dispatcher, so that a new one cannot be missing from the documents unnoticed."""
-    words = re.findall(r'word == "(\w+)"', (ROOT / "src/server/cli/main.cc").read_text())
+    words = re.findall(r'word == "(\w+)"', (ROOT / "src/server/cli/program.cc").read_text())
     assert "check" in words
     return words
 

@@ -233,13 +233,20 @@ def test_too_many_chunks_are_refused(pair):
 
 
 @pytest.mark.parametrize("server_count", [0, 1])
-def test_reads_beyond_the_memory_limit_get_errors(kvferry, memcached, server_count):
+def test_reads_beyond_the_memory_limit_wait_or_get_errors(kvferry, memcached, server_count):
     proxy = kvferry(config([memcached() for _ in range(server_count)], "64kb", memory="32mb"))
     value = os.urandom(2 << 20)
     with Wire(proxy.port(), PATIENCE) as client:
         client.ask(storage("set", "k", value), STORED)
         client.send(b"get" + b" k" * 100 + b"\r\n")
-        assert client.receive_line().startswith(b"SERVER_ERROR out of memory")
+        count = 0
+        while (line := client.receive_line()).startswith(b"VALUE k "):
+            assert client.receive(len(value) + 2) == value + b"\r\n"
+            count += 1
+        if server_count == 0:  # The store answers each key at once, so the route can wait for the client.
+            assert (count, line) == (100, b"END\r\n")
+        else:
+            assert line.startswith(b"SERVER_ERROR ") and b"memory_limit" in line
         client.expect_in_step()
         wait_for(lambda: client.ask_line(b"mg k s\r\n") == b"HD s2097152\r\n", PATIENCE, "the memory is free again")
 

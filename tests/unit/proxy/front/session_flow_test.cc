@@ -162,6 +162,7 @@ TEST_P(FlowTest, AClientThatDoesNotReadIsClosedAfterTheStallTimeout) {
 }
 
 TEST_P(FlowTest, ASourcePausedBeforeItsTurnIsHeldToTheStallTimeoutToo) {
+  rig_.budget.set_limit(std::size_t{32} << 20);  // The first reply exceeds the client's share.
   options_.stall_timeout = base::Millis(50);
   configure();
   Peer& client = connect();
