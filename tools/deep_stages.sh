@@ -41,7 +41,7 @@ sanitized_unit_tests() {
     left_out='sim_test$|_fuzz$'
   fi
   prepare_sanitizer "$1" && cmake --preset "$1" >/dev/null || return 1
-  mapfile -t unit_programs < <(ninja -C "build/$1" -t targets all | sed -En 's/^([a-z_]+_(test|fuzz)): phony$/\1/p' | select_quarter | grep -vE "$left_out")
+  mapfile -t unit_programs < <(ninja -C "build/$1" -t targets all | sed -En '/^cmake_/d; s/^([a-z_]+_(test|fuzz)): phony$/\1/p' | select_quarter | grep -vE "$left_out")
   unit_programs+=(kvferry)
   short_unit_tests "$1" "${wrapper[@]}"
 }
