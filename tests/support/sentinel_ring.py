@@ -22,32 +22,25 @@ def reply_or_none(wire: RedisWire, *words):
     return value_of(wire.receive_reply()) if has_reply else None
 
 
-class SentinelRing(FaultyRing, AdministeredRing):
-    def __init__(self, folder, io, has_primary_port=False, **options):
-        super().__init__(folder, io, sentinel_name="ring", **options)
-        for node in self.nodes:
-            node.sentinel_port = free_port()
-            node.named_port = free_port() if has_primary_port else node.client_port  # The port that Sentinel names.
+class SentinelPorts:
+    """Reaches the ports of a FaultyRing whose nodes have a `sentinel_port` and a `named_port`."""
 
-    def config(self, node, **more) -> str:
-        host = "0.0.0.0" if self.network else "127.0.0.1"
-        listeners = {"listen": "%s:%d" % (host, node.client_port), "sentinel_listen": "%s:%d" % (host, node.sentinel_port)}
-        if node.named_port != node.client_port:
-            listeners["primary_listen"] = "%s:%d" % (host, node.named_port)
-        return super().config(node, **{**listeners, **more})
+    def site(self, without=None) -> list:
+        """Returns the running nodes of the first datacenter. Sentinel names only nodes of its own datacenter."""
+        return [node for node in self.others(without) if node.datacenter == self.nodes[0].datacenter]
 
     def sentinels(self, first=None) -> str:
         """Returns the value of SENTINELS for the programs in tests/system/clients."""
-        nodes = sorted(self.nodes, key=lambda node: node is not first)
+        nodes = sorted(self.site(), key=lambda node: node is not first)
         return ",".join("%s:%d" % (node.peer_host, node.sentinel_port) for node in nodes)
 
     def sentinel(self, node, **options) -> RedisWire:
         with self.inside(node):
-            return RedisWire(node.sentinel_port, **{"seconds": 60, **options})
+            return RedisWire(node.sentinel_port, host=node.peer_host, **{"seconds": 60, **options})
 
     def named_client(self, node, *login, **options) -> RedisWire:
         with self.inside(node):
-            return RedisWire(node.named_port, *login, **{"seconds": 60, **options})
+            return RedisWire(node.named_port, *login, host=node.peer_host, **{"seconds": 60, **options})
 
     def ask_sentinel(self, node, *words):
         """Returns None if the port closes the connection instead."""
@@ -68,17 +61,34 @@ class SentinelRing(FaultyRing, AdministeredRing):
         client.close()
         return None
 
-    def readiness(self, node) -> str:
-        with self.inside(node):
-            return node.admin.request("readyz")[2].strip()
-
     def primary_named_by(self, node):
         address = self.ask_sentinel(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "ring")
         return address and next(each for each in self.nodes if [each.peer_host.encode(), b"%d" % each.named_port] == address)
 
     def wait_primary(self):
-        """Waits until all running nodes name the leader, and returns it."""
+        """Waits until all nodes of site() name the leader, and returns it."""
         def agreed():
             leader = self.leader()
-            return all(self.primary_named_by(node) is leader for node in self.running()) and leader
+            return all(self.primary_named_by(node) is leader for node in self.site()) and leader
         return self.wait(agreed, "all nodes name the leader")
+
+
+class SentinelRing(SentinelPorts, FaultyRing, AdministeredRing):
+    """For the settings that `ring init` does not write. Other tests take a ShapedRing."""
+
+    def __init__(self, folder, io, has_primary_port=False, **options):
+        super().__init__(folder, io, sentinel_name="ring", **options)
+        for node in self.nodes:
+            node.sentinel_port = free_port()
+            node.named_port = free_port() if has_primary_port else node.client_port  # The port that Sentinel names.
+
+    def config(self, node, **more) -> str:
+        host = "0.0.0.0" if self.network else "127.0.0.1"
+        listeners = {"listen": "%s:%d" % (host, node.client_port), "sentinel_listen": "%s:%d" % (host, node.sentinel_port)}
+        if node.named_port != node.client_port:
+            listeners["primary_listen"] = "%s:%d" % (host, node.named_port)
+        return super().config(node, **{**listeners, **more})
+
+    def readiness(self, node) -> str:
+        with self.inside(node):
+            return node.admin.request("readyz")[2].strip()

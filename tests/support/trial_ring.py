@@ -103,6 +103,8 @@ class TrialRing(FaultyRing):
     No node runs before start_all(). Redis has `appendfsync always`. Within slow_disks(), each fsync takes `fsync_ms` longer.
     """
 
+    workers = 1
+
     def __init__(self, folder, io, store="durable", places=THREE_HOSTS, fsync_ms=0, has_clocks=False, has_network=False):
         # pylint: disable=super-init-not-called
         self.folder, self.io, self.kind, self.speaks_memcached = folder, io, store, store == "memcached"
@@ -158,7 +160,7 @@ class TrialRing(FaultyRing):
         if log.exists():
             node.earlier_logs.append(log.rename(log.with_name("kvferry-%d.log" % len(node.earlier_logs))))
         with node.machine.launching():
-            node.server = Kvferry(node.home, node.file.read_text(), self.io, "--workers", 1, prefix=prefix)
+            node.server = Kvferry(node.home, node.file.read_text(), self.io, "--workers", self.workers, prefix=prefix)
 
     def start_store(self, node):
         if node.store and not node.store.process.is_alive():
