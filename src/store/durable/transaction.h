@@ -80,7 +80,8 @@ class Transaction {
   /// The count includes expired items that have not been removed yet. It may read the disk,
   /// to settle the writes that have skipped their lookups.
   virtual std::uint64_t item_count(std::optional<std::uint32_t> database) = 0;
-  /// Takes constant time. A job that uses versions must also call clear_records().
+  /// Takes constant time. Without clear_records(), each key may then show any of its earlier
+  /// versions or none, until it gets a new one.
   virtual void clear_items(std::optional<std::uint32_t> database) = 0;
 
   // Versions. A key may have one, of 1 to 255 bytes, with or without an item, and keeps it when its
