@@ -44,6 +44,14 @@ void check_state_without_checksum(std::string_view bytes) {
   check_stored_state(std::string(bytes) + encode(hash_bytes(bytes)));
 }
 
+void check_flush_stamps(std::string_view bytes) {
+  const FlushStamps stamps =
+      FlushStamps::parse(std::string(bytes) + encode(hash_bytes(bytes))).value_or(FlushStamps());
+  for (const auto& [database, time] : stamps.all()) {
+    require(stamps.time_of(database) == time && time <= stamps.latest());
+  }
+}
+
 // The corpus depends on this order, so new types go to the end.
 constexpr std::array kChecks = {
     check_stored_state,          check_state_without_checksum, check_message<Envelope>,
@@ -57,7 +65,8 @@ constexpr std::array kChecks = {
     check_message<Inspect>,      check_message<InspectReply>,  check_message<Flush>,
     check_message<FlushReply>,   check_message<Survey>,        check_message<SurveyReply>,
     check_message<Forward>,      check_message<ForwardReply>,  check_message<Browse>,
-    check_message<BrowseReply>,  check_message<ExportReply>,   check_message<RingProfile>};
+    check_message<BrowseReply>,  check_message<ExportReply>,   check_message<RingProfile>,
+    check_flush_stamps};
 
 }  // namespace
 }  // namespace kvferry::convergence

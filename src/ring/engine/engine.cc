@@ -110,8 +110,7 @@ void Engine::run_keyless(Operation operation, OperationHandler done) {
     ++node.context.counters.reads;
     walk_ring(node.context, node.directory, node.dispatcher, operation, std::move(counted));
   } else {
-    coordinate_flush(node.context,
-                     {node.directory, node.transport, node.protocol, node.dispatcher, node.routes},
+    coordinate_flush(node.context, {node.directory, node.transport, node.protocol, node.dispatcher},
                      std::move(operation), std::move(counted));
   }
 }

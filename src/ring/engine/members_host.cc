@@ -49,10 +49,11 @@ members::LocalFacts MembersHost::facts() const {
           .has_records = has_records,
           .profile = profile(),
           .has_data = !state.complete.empty(),
-          .decisions = {.epoch = local.epoch(),
-                        .failovers = ordering.generation,
-                        .failover_stamp = ordering.stamp,
-                        .is_failover_forced = !ordering.abandoned.empty()}};
+          .decisions = {
+              .epoch = std::max(local.epoch(), {.time = node_.context.applied_flushes.latest()}),
+              .failovers = ordering.generation,
+              .failover_stamp = ordering.stamp,
+              .is_failover_forced = !ordering.abandoned.empty()}};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {

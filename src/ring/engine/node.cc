@@ -78,6 +78,7 @@ void Node::run_jobs(bool has_news) {
   protocol.step();
   failover.step();
   fence.step();
+  eraser.step();
   logs.step();
   refill.step();  // Nothing may raise a doubt between these two, or a leader would keep its role.
   if (is_full) {
@@ -117,11 +118,13 @@ void Node::tick() {
 
 void Node::on_store_opened(std::span<const StoredHardState> hard_states,
                            std::vector<StoredReplica> reloaded) {
+  eraser.load(hard_states);
   failover.on_store_opened();
   logs.on_store_opened(hard_states, std::move(reloaded));
 }
 
 void Node::on_store_wiped() {
+  eraser.load({});
   replica.on_wiped();
   hint_sender.forget_all();
 }

@@ -31,6 +31,7 @@
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/repair/anti_entropy.h"
 #include "ring/engine/repair/bypass_watch.h"
+#include "ring/engine/repair/database_eraser.h"
 #include "ring/engine/repair/handover.h"
 #include "ring/engine/repair/hint_sender.h"
 #include "ring/engine/repair/local_replica.h"
@@ -86,6 +87,7 @@ struct Node final : private JobRunner,
 
   UnrepairableKeys unrepairable{context};
   LocalReplica replica{context, unrepairable, *this};
+  DatabaseEraser eraser{context, replica};
   Puller puller{context, replica, unrepairable, logs};
   HintSender hint_sender{context};
   Recovery recovery{context, phases, replica, puller};
@@ -115,7 +117,7 @@ struct Node final : private JobRunner,
                  directory,
                  {puller, directory, fence, failover, protocol},
                  {status_exchange, replica, unrepairable, puller, anti_entropy, transport, exports,
-                  fatal_entries}};
+                  fatal_entries, eraser}};
 
   Routes routes{context, directory, transport, logs};
   UnorderedRunner unordered{context, hint_sender, update_sender, directory, protocol};

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "ring/engine/backup/ring_profile.h"
-#include "ring/engine/keyspace/flush_path.h"
+#include "ring/engine/keyspace/flush_poll.h"
 #include "ring/engine/node.h"
 #include "ring/engine/repair/fetch_service.h"
 #include "ring/engine/repair/fetcher.h"

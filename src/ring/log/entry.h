@@ -34,6 +34,13 @@ struct SubmissionIdHash {
   }
 };
 
+/// What a flush erases: all databases, or the one whose number is 1 less. That needs protocol 6.
+using FlushScope = std::uint32_t;
+inline constexpr FlushScope kAllDatabases = 0;
+constexpr FlushScope flush_scope_of(std::optional<std::uint32_t> database) noexcept {
+  return database ? *database + 1 : kAllDatabases;
+}
+
 /// The result of one submission. Each term begins with an entry that has no submission.
 struct Entry {
   Position position{};
@@ -43,13 +50,37 @@ struct Entry {
   std::string effects{};                 // As in model/batch.h. The log does not look inside.
   std::string replies{};
   bool is_flush = false;  // It has no effects, and needs protocol 5.
+  FlushScope flush_scope = kAllDatabases;
 
+  /// Whether it shows that the flush of one database is committed, so that requests may follow.
+  bool ends_flush() const noexcept { return flush_scope != kAllDatabases && !is_flush; }
   std::size_t bytes() const noexcept { return sizeof(Entry) + effects.size() + replies.size(); }
   static auto fields(auto& self) {
-    return std::tuple_cat(std::tie(self.position, self.time, self.submission),
+    return std::tuple_cat(std::tie(self.position),
+                          std::tuple(WithExtra{self.time, self.flush_scope}),
+                          std::tie(self.submission),
                           std::tuple(FlagPair{self.needs_other_datacenters, self.is_flush}),
                           std::tie(self.effects, self.replies));
   }
+};
+
+/// A flush entry that no request may follow. It erases nothing, so it can be rolled back. Once it
+/// is committed, the ring enters the epoch of its time, or a second entry erases its one database.
+struct PendingFlush {
+  std::uint64_t time = 0;  // It is 0 if no flush is pending.
+  FlushScope scope = kAllDatabases;
+
+  std::uint32_t database() const noexcept { return scope - 1; }
+  void follow(const Entry& entry) noexcept {
+    if (entry.is_flush) {
+      *this = {entry.time, entry.flush_scope};
+    } else if (entry.ends_flush()) {
+      *this = {};
+    }
+  }
+
+  static auto fields(auto& self) { return std::tuple(WithExtra{self.time, self.scope}); }
+  friend auto operator<=>(const PendingFlush&, const PendingFlush&) = default;
 };
 
 /// By member index, a number that grows whenever that member's store has lost data.
@@ -73,9 +104,7 @@ struct HardState {
   Incarnations incarnations{};
   /// An earlier release cannot read it, so it is set only with node state format 4.
   std::optional<Provenance> provenance{};
-  /// The time of the log's flush entry, or 0 if it has none. No request follows that entry, and
-  /// once it is committed, the ring enters the epoch of that time. It needs protocol 5.
-  std::uint64_t flush_time = 0;
+  PendingFlush flush{};  // It needs protocol 5.
 
   /// Moves to `entry`, which must follow the position.
   void advance(const Entry& entry) {
@@ -83,11 +112,9 @@ struct HardState {
     lineage.extend(entry.position);
     position = entry.position;
     time = std::max(time, entry.time);
-    note_flush(entry);
+    flush.follow(entry);
   }
-  void note_flush(const Entry& entry) noexcept {
-    flush_time = entry.is_flush ? entry.time : flush_time;
-  }
+
   /// Records that the term `name` has committed its entries up to `sequence`. Returns whether that
   /// is news, which it is not for a term without an id.
   bool commit(const TermName& name, Sequence sequence) {
@@ -103,7 +130,7 @@ struct HardState {
   /// Whether a decoded hard state has the form that the log assumes.
   bool is_well_formed() const noexcept {
     const bool is_in_range = standing <= Standing::Lost && term <= kTermMax &&
-                             position.sequence <= kCounterMax && flush_time <= kCounterMax;
+                             position.sequence <= kCounterMax && flush.time <= kCounterMax;
     const bool has_lineage = lineage.is_well_formed() && lineage.ends_with(position);
     const bool has_history = !provenance || provenance->history.is_well_formed();
     return is_in_range && has_lineage && has_history && position.term <= term;
@@ -111,7 +138,7 @@ struct HardState {
 
   static auto fields(auto& self) {
     return std::tuple_cat(std::tie(self.standing),
-                          std::tuple(WithExtra{self.term.value, self.flush_time}),
+                          std::tuple(WithExtra{self.term.value, self.flush}),
                           std::tie(self.voted_for, self.position, self.time, self.lineage,
                                    self.incarnations, self.provenance));
   }

@@ -157,8 +157,8 @@ void Follower::join(const Heartbeat& heartbeat) {
       journal.edit().lineage.cut(*common);
     }
     // The replica may skip a flush entry, or give its own up.
-    if (hard_state.flush_time != heartbeat.flush_time) {
-      journal.edit().flush_time = heartbeat.flush_time;
+    if (hard_state.flush != heartbeat.flush) {
+      journal.edit().flush = heartbeat.flush;
     }
     journal.tail() = Tail(heartbeat.last);
     stage_ = Stage::Marking;

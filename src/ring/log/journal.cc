@@ -59,7 +59,8 @@ const Work& Journal::publish(base::SteadyTime now) {
                     .needs_other_datacenters = entry.needs_other_datacenters,
                     .effects = std::exchange(entry.effects, {}),
                     .replies = std::exchange(entry.replies, {}),
-                    .is_flush = entry.is_flush},
+                    .is_flush = entry.is_flush,
+                    .flush_scope = entry.flush_scope},
                    now);
     }
   }

@@ -20,6 +20,10 @@ constexpr int kStallsMax = 8;
 /// Further retries share their works, because each work may cost an fsync.
 constexpr std::size_t kLoneRetriesMax = 32;
 
+std::string flush_reply(std::uint64_t time) {
+  return encode(encode(time));
+}
+
 }  // namespace
 
 Leader::Leader(Context& context)
@@ -123,15 +127,30 @@ bool Leader::admit_next() {
             (!submission.requests.empty() && submission.requests != encode(position))) &&
            context_.tuning.has(Safeguard::FlushAtSeenPosition);
   };
-  for (; !queued_.empty() && is_late(queued_.front()); queued_.pop_front()) {
-    await(queued_.front(), first_, {});
+  if (is_late(queued_.front())) {
+    // All late flushes share one wait. Those whose clients have gone would otherwise add theirs up.
+    for (const Submission& late : queued_ | std::views::filter(is_late)) {
+      await(late, first_, flush_reply(0));
+    }
+    std::erase_if(queued_, is_late);
     awaits_flush_until_ = context_.now + context_.tuning.election_timeout;
   }
   if (!queued_.empty() && queued_.front().is_flush) {
     queued_.front().requests.clear();
+    awaits_flush_until_ = {};
     return true;
   }
   return !queued_.empty() && context_.now >= awaits_flush_until_;
+}
+
+/// A replica erases the database when it stores this entry. No rollback could undo that, so the
+/// entry is made only after the flush is committed.
+void Leader::queue_end_of_flush() {
+  const FlushScope scope = context_.hard_state().flush.scope;
+  if (scope != kAllDatabases && has_decided_flush() && context_.journal.is_idle() &&
+      (queued_.empty() || queued_.front().id != SubmissionId{})) {
+    queued_.push_front({.flush_scope = scope});
+  }
 }
 
 void Leader::execute_queued() {
@@ -182,7 +201,9 @@ void Leader::execute_queued() {
     Entry entry{.position = {context_.hard_state().term, assigned_},
                 .submission = submission.id,
                 .needs_other_datacenters = (submission.datacenters & ~own_datacenter()) != 0,
-                .is_flush = submission.is_flush};
+                .is_flush = submission.is_flush,
+                .flush_scope = submission.flush_scope};
+    KVF_CHECK(!entry.ends_flush() || (is_flushing() && journal.work().jobs.empty()));
     journal.work().jobs.push_back({std::move(submission), std::move(entry)});
   }
   journal.begin(context_.now);
@@ -203,8 +224,14 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
                                                 .sequence = sequence,
                                                 .replies = std::move(replies),
                                                 .began = context_.now});
-  if (submission.is_flush) {
-    waiter.replies = encode(encode(context_.hard_state().flush_time));
+  if (submission.is_flush && waiter.replies.empty()) {
+    const HardState& hard_state = context_.hard_state();
+    const bool is_of_all = submission.flush_scope == kAllDatabases;
+    waiter.replies = flush_reply(is_of_all ? hard_state.flush.time : hard_state.time);
+    // The client of a FLUSHDB waits for the entry that ends it, so that a majority has erased.
+    if (!is_of_all) {
+      waiter.sequence = std::max(first_, hard_state.position.sequence) + (is_flushing() ? 1U : 0U);
+    }
   }
   if (!submission.is_read) {
     waiter.datacenters = submission.datacenters | own_datacenter();
@@ -245,12 +272,16 @@ void Leader::on_stored(Work& work) {
       submission.is_read = true;
       work_round_ = tracker_.request_round();
       await(submission, assigned_, std::move(entry.replies));
-    } else if (submission.id != SubmissionId{}) {
+    } else if (submission.id == SubmissionId{}) {
+      if (submission.flush_scope != kAllDatabases) {
+        replicate(submission);
+      }
+    } else {
       context_.counters.prepares += submission.is_read ? 0U : 1U;
       Waiter& waiter = await(submission, entry.position.sequence, std::move(entry.replies));
       waiter.home_answers = submission.confirms_term && context_.group.majority() <= 2 &&
                             submission.home == submission.id.coordinator &&
-                            waiter.datacenters == own_datacenter();
+                            waiter.datacenters == own_datacenter() && !submission.is_flush;
       if (waiter.home_answers && waiter.home) {
         tracker_.announce_sync(*waiter.home);
       }
@@ -435,6 +466,7 @@ bool Leader::yields_to_stall() {
 
 bool Leader::step() {
   step_pause();
+  queue_end_of_flush();
   execute_queued();
   const Sequence last = committed();
   if (!has_begun() &&

@@ -89,7 +89,8 @@ class Leader {
   /// Sends the entries so far to the followers that the reply to this write waits for.
   void replicate(const Submission& submission);
   Waiter& await(const Submission& submission, Sequence sequence, std::string replies);
-  bool is_flushing() const noexcept { return context_.hard_state().flush_time != 0; }
+  bool is_flushing() const noexcept { return context_.hard_state().flush.time != 0; }
+  void queue_end_of_flush();
   /// Answers the flushes at the head of the queue that come too late, and returns whether the
   /// submission after them may run.
   bool admit_next();

@@ -30,7 +30,7 @@ bool is_sound(const ShortAppend& shortened) {
 bool is_sound(const Heartbeat& heartbeat) {
   return heartbeat.lineage.is_well_formed() && heartbeat.lineage.ends_with(heartbeat.last) &&
          is_sound(heartbeat.last, heartbeat.term) && heartbeat.time <= kCounterMax &&
-         heartbeat.flush_time <= kCounterMax;
+         heartbeat.flush.time <= kCounterMax;
 }
 
 bool is_sound(const LeaderNews& news) {

@@ -35,10 +35,10 @@ struct Heartbeat {
   std::uint64_t time = 0;  // and none up to it is later.
   Sequence stable = 0;     // All members have stored this entry.
   std::optional<Provenance> provenance{};  // It needs protocol 4.
-  std::uint64_t flush_time = 0;            // As in HardState, at `last`.
+  PendingFlush flush{};                    // As in HardState, at `last`.
 
   static auto fields(auto& self) {
-    return std::tuple_cat(std::tuple(WithExtra{self.term.value, self.flush_time}),
+    return std::tuple_cat(std::tuple(WithExtra{self.term.value, self.flush}),
                           std::tie(self.round, self.lineage, self.oldest, self.sent, self.last,
                                    self.time, self.stable, self.provenance));
   }
@@ -161,19 +161,22 @@ struct Submission {
   bool is_compound = false;
   /// The leader's node inspects those before the work, so no write of them precedes it there.
   bool has_watched_keys = false;
-  /// It needs protocol 5. Its one reply is the encoded HardState::flush_time, or 0 if the log has
-  /// grown since `after`. The coordinator must then submit a new one at once. `requests` is empty,
-  /// or the encoded Position that the log must have as well.
+  /// It needs protocol 5. Its one reply is an encoded time, which for all databases is the new
+  /// epoch. That is 0 if the log has grown since `after`, and the coordinator must then submit a
+  /// new one at once. Release 0.5.0 may put a Position into `requests`, which the log must have as
+  /// well.
   bool is_flush = false;
+  FlushScope flush_scope = kAllDatabases;
 
   /// Whether the leader of an earlier term may have begun the requests, and has not answered.
   bool has_outlasted_leader() const noexcept { return after.term < term; }
 
   static auto fields(auto& self) {
-    return std::tuple_cat(std::tie(self.id, self.term, self.after, self.datacenters, self.is_read,
-                                   self.is_bulk, self.confirms_term, self.home, self.needs,
-                                   self.deadline_unix_ms, self.requests, self.is_compound),
-                          std::tuple(FlagPair{self.has_watched_keys, self.is_flush}));
+    return std::tuple_cat(
+        std::tie(self.id), std::tuple(WithExtra{self.term.value, self.flush_scope}),
+        std::tie(self.after, self.datacenters, self.is_read, self.is_bulk, self.confirms_term,
+                 self.home, self.needs, self.deadline_unix_ms, self.requests, self.is_compound),
+        std::tuple(FlagPair{self.has_watched_keys, self.is_flush}));
   }
 };
 

@@ -69,7 +69,7 @@ struct Work {
   void advance(HardState& to) const {
     if (to.standing != Standing::Current) {
       for (const Entry& entry : entries) {
-        to.note_flush(entry);
+        to.flush.follow(entry);
       }
       return;
     }

@@ -197,7 +197,7 @@ void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
                       .time = context_.hard_state().time,
                       .stable = stable(),
                       .provenance = context_.hard_state().provenance,
-                      .flush_time = context_.hard_state().flush_time};
+                      .flush = context_.hard_state().flush};
   context_.send_ahead(index, heartbeat);
   // Only a heartbeat that travels behind the entries can show that some were lost.
   if (follower.stored < follower.sent) {

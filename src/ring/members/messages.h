@@ -42,7 +42,7 @@ enum class Role : std::uint8_t {
 
 /// The last flush and the last failover of which a node knows.
 struct Decisions {
-  Stamp epoch{};
+  Stamp epoch{};                // The stamp of the last flush, also of a single database.
   std::uint32_t failovers = 0;  // These are the generation and the stamp of the Ordering.
   Stamp failover_stamp{};
   bool is_failover_forced = false;

@@ -43,8 +43,8 @@ struct FlagPair {
 template <typename Bool>
 FlagPair(Bool&, Bool&) -> FlagPair<Bool>;
 
-/// A number below 2^31, and an extra one that takes no byte while it is 0. The first number's top
-/// bit announces the second, so an earlier release finds the first one out of range.
+/// A number, and an extra value that takes no byte while it is zero. The number's top bit announces
+/// that value, so an earlier release finds the number out of range.
 template <typename Number, typename Extra>
 struct WithExtra {
   Number& number;
@@ -52,7 +52,8 @@ struct WithExtra {
 };
 template <typename Number, typename Extra>
 WithExtra(Number&, Extra&) -> WithExtra<Number, Extra>;
-inline constexpr std::uint32_t kHasExtraBit = 1U << 31U;
+template <typename Number>
+inline constexpr Number kHasExtraBit = ~(~Number{0} >> 1U);
 
 /// Appends encoded values to `out`, which must outlive the encoder.
 class Encoder {
@@ -88,9 +89,11 @@ class Encoder {
   void put(FlagPair<const bool> flags) {
     put(static_cast<std::uint8_t>((flags.low ? 1 : 0) | (flags.high ? 2 : 0)));
   }
-  void put(WithExtra<const std::uint32_t, const std::uint64_t> pair) {
-    put(pair.number | (pair.extra == 0 ? 0 : kHasExtraBit));
-    if (pair.extra != 0) {
+  template <typename Number, typename Extra>
+  void put(WithExtra<const Number, const Extra> pair) {
+    const bool has_extra = pair.extra != Extra{};
+    put(pair.number | (has_extra ? kHasExtraBit<Number> : 0));
+    if (has_extra) {
       put(pair.extra);
     }
   }
@@ -169,14 +172,15 @@ class Decoder {
     flags.high = (byte & 2U) != 0;
     return is_sound;
   }
-  bool get(WithExtra<std::uint32_t, std::uint64_t> pair) noexcept {
-    pair.extra = 0;
+  template <typename Number, typename Extra>
+  bool get(WithExtra<Number, Extra> pair) {
+    pair.extra = {};
     if (!get(pair.number)) {
       return false;
     }
-    const bool has_extra = (pair.number & kHasExtraBit) != 0;
-    pair.number &= ~kHasExtraBit;
-    return !has_extra || (get(pair.extra) && pair.extra != 0);
+    const bool has_extra = (pair.number & kHasExtraBit<Number>) != 0;
+    pair.number &= ~kHasExtraBit<Number>;
+    return !has_extra || (get(pair.extra) && pair.extra != Extra{});
   }
   template <Composite T>
   bool get(T& value) {

@@ -387,14 +387,24 @@ struct Inspect {
   static auto fields(auto& self) { return std::tie(self.keys); }
 };
 
+struct FlushHealth {
+  bool is_failing = false;  // As in FlushRefusals.
+  bool is_indexed = false;  // The node has read its records, so it can erase a database at once.
+
+  static auto fields(auto& self) { return std::tie(self.is_failing, self.is_indexed); }
+};
+
 struct FlushReply {
   bool is_done = false;
   /// Only for the zero epoch. An earlier release leaves it out.
   std::optional<FlushRefusals> refusals{};
   /// Only in protocol 5, and after `refusals`: FlushRefusals::databases.
   std::optional<std::vector<std::uint32_t>> databases{};
+  std::optional<FlushHealth> health{};  // Only in protocol 6, and after `databases`.
 
-  static auto fields(auto& self) { return std::tie(self.is_done, self.refusals, self.databases); }
+  static auto fields(auto& self) {
+    return std::tie(self.is_done, self.refusals, self.databases, self.health);
+  }
 };
 
 /// Makes the receiver empty its store and enter a new epoch. The zero epoch changes nothing, and

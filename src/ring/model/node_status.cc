@@ -12,6 +12,8 @@ constexpr NodeId kLogPhaseId = 2;
 constexpr NodeId kItemLimitId = 3;
 constexpr NodeId kTailOfferId = 4;
 constexpr NodeId kFlushOfferId = 5;
+constexpr NodeId kFlushStampsOfferId = 6;
+constexpr NodeId kFlushStampId = 7;  // It appears once for each database, which is the origin.
 
 /// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
 /// with it.
@@ -25,6 +27,17 @@ std::optional<std::uint64_t> take_number(std::vector<Incarnation>& incarnations,
   const std::uint64_t number = found->stamp.time;
   incarnations.erase(found);
   return number;
+}
+
+std::vector<FlushStamp> take_flush_stamps(std::vector<Incarnation>& incarnations) {
+  std::vector<FlushStamp> stamps;
+  std::erase_if(incarnations, [&stamps](const Incarnation& one) {
+    if (one.node == kFlushStampId) {
+      stamps.push_back({.database = one.stamp.origin, .time = one.stamp.time});
+    }
+    return one.node == kFlushStampId;
+  });
+  return stamps;
 }
 
 }  // namespace
@@ -56,6 +69,12 @@ Status to_wire(NodeStatus status) {
   if (status.offers_flush) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kFlushOfferId});
   }
+  if (status.flushes) {
+    wire.incarnations.push_back({.node = kFlushStampsOfferId});
+    for (const auto& [database, time] : *status.flushes) {
+      wire.incarnations.push_back({.node = kFlushStampId, .stamp = {time, database}});
+    }
+  }
   if (status.item_bytes_max) {
     wire.incarnations.insert(wire.incarnations.begin(),
                              {.node = kItemLimitId, .stamp = {.time = *status.item_bytes_max}});
@@ -84,6 +103,9 @@ NodeStatus from_wire(Status wire) {
                     .tail = std::move(wire.tail)};
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
+  if (take_number(status.incarnations, kFlushStampsOfferId)) {
+    status.flushes = take_flush_stamps(status.incarnations);
+  }
   status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
   if (const std::optional<std::uint64_t> phase = take_number(status.incarnations, kLogPhaseId)) {
     status.log_phase =

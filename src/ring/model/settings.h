@@ -63,6 +63,9 @@ enum class Safeguard : std::uint8_t {
   FoundingWitnesses,
   FoundFromBest,
   InheritFlush,
+  SpareLaterWrites,
+  DropFlushedEffects,
+  EqualFlushStamps,
   UnorderedBarrier,
   PiecesOfOneVersion,
   // Of the members.
@@ -124,7 +127,9 @@ inline constexpr std::uint32_t kListProtocol = 3;
 inline constexpr std::uint32_t kTailProtocol = 4;
 /// Protocol 5 lets a log decide a flush, and a ring of caches start cold.
 inline constexpr std::uint32_t kFlushProtocol = 5;
-inline constexpr std::uint32_t kLatestProtocol = kFlushProtocol;
+/// Protocol 6 lets a log flush one database, with the stamps of flush_stamps.h.
+inline constexpr std::uint32_t kFlushStampsProtocol = 6;
+inline constexpr std::uint32_t kLatestProtocol = kFlushStampsProtocol;
 
 struct Settings {
   ring::ConvergenceOptions options{};

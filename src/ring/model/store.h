@@ -36,6 +36,7 @@
 #include "core/base/clock.h"
 #include "ring/model/batch.h"
 #include "ring/model/codec.h"
+#include "ring/model/flush_stamps.h"
 #include "ring/model/key_query.h"
 #include "ring/model/store_figures.h"
 #include "ring/model/version.h"
@@ -202,8 +203,9 @@ struct FlushRefusals {
   StoreOutcome outcome = StoreOutcome::Failed;
   std::string any{};       // The store cannot wipe().
   std::string flushall{};  // It forbids Redis's FLUSHALL, which wipe() itself does not need.
-  /// The databases that wipe() would empty besides 0. They are not encoded.
-  std::vector<std::uint32_t> databases{};
+  // The rest is not encoded.
+  std::vector<std::uint32_t> databases{};  // Those that wipe() would empty besides 0.
+  bool is_failing = false;  // If `any` is set, its cause is that the store takes no writes.
 
   static auto fields(auto& self) { return std::tie(self.any, self.flushall); }
 };
@@ -417,6 +419,10 @@ class Store {
   virtual void check_wipe(Done<FlushRefusals> done) = 0;
   /// Removes all data and records, including those of every earlier call, then acts like save().
   virtual void wipe(std::string_view state, Done<StoreOutcome> done) = 0;
+  /// Removes the values of one database, and stores `stamps` in kFlushStampsSlot atomically with
+  /// that. It works in a full store. Until a key's next write, its record may stay, go, or show an
+  /// earlier version. No other change of a key is outstanding meanwhile.
+  virtual void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) = 0;
 
   /// Closes the store, possibly within the call, and opens it again without records and hard
   /// states. The keys stay, except that a store with damaged files sets those aside and opens

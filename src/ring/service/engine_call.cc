@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kUnknownOutcomeText =
     "Dynomite: Failed to achieve Quorum; the write may or may not take effect";
 constexpr std::string_view kFlushRefusedText =
-    "kvferry: a flush needs every node of the ring; `kvferry ring status` shows which one is down";
+    "kvferry: a flush needs a majority of the replicas; `kvferry ring status` shows which are down";
 
 }  // namespace
 

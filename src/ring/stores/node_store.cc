@@ -227,6 +227,14 @@ class PoolStore final : public NodeStore {
     store(state, true, std::move(done));
   }
 
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) override {
+    if (is_open() && context_.options.is_redis) {
+      group_->clear(database, stamps, std::move(done));
+    } else {
+      answer_later(is_open() ? StoreOutcome::Rejected : StoreOutcome::Failed, std::move(done));
+    }
+  }
+
   void begin_refill(bool is_damaged) override {
     for (std::size_t i = 0; i < members_.size(); ++i) {
       group_->server(i).begin_refill(is_damaged);

@@ -182,7 +182,10 @@ void ServerGroup::check_wipe(Done<FlushRefusals> done) {
     servers_[index]->check_wipe([this, index, whole](const FlushRefusals& part) {
       FlushRefusals& all = *whole.result;
       all.outcome = std::max(all.outcome, part.outcome);
-      all.any = all.any.empty() ? part.any : all.any;
+      if (!part.any.empty() && (all.any.empty() || all.is_failing)) {
+        all.any = part.any;
+        all.is_failing = part.is_failing;
+      }
       all.flushall = all.flushall.empty() ? part.flushall : all.flushall;
       all.databases.insert(all.databases.end(), part.databases.begin(), part.databases.end());
       order_.on_arrival(index, whole.operation);
@@ -190,20 +193,32 @@ void ServerGroup::check_wipe(Done<FlushRefusals> done) {
   }
 }
 
-void ServerGroup::save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done) {
+template <typename Start>
+void ServerGroup::run_on_all(Done<StoreOutcome> done, Start start) {
   const Gathering<StoreOutcome> whole =
       gather(servers_.size(), StoreOutcome::Done, std::move(done));
   for (std::size_t index = 0; index < servers_.size(); ++index) {
-    Done<StoreOutcome> on_part = [this, index, whole](StoreOutcome part) {
+    start(index, [this, index, whole](StoreOutcome part) {
       *whole.result = std::max(*whole.result, part);
       order_.on_arrival(index, whole.operation);
-    };
+    });
+  }
+}
+
+void ServerGroup::save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done) {
+  run_on_all(std::move(done), [&](std::size_t index, Done<StoreOutcome> on_part) {
     if (wipes) {
       servers_[index]->wipe(states[index], std::move(on_part));
     } else {
       servers_[index]->save(states[index], std::move(on_part));
     }
-  }
+  });
+}
+
+void ServerGroup::clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) {
+  run_on_all(std::move(done), [&](std::size_t index, Done<StoreOutcome> on_part) {
+    servers_[index]->clear(database, stamps, std::move(on_part));
+  });
 }
 
 }  // namespace kvferry::convergence

@@ -94,8 +94,13 @@ class ServerGroup {
   /// Calls save() or wipe() on each server with its element of `states`.
   /// `states` must have one element for each server.
   void save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done);
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done);
 
  private:
+  /// Calls `start(index, on_part)` for each server, and passes `done` the worst outcome.
+  template <typename Start>
+  void run_on_all(Done<StoreOutcome> done, Start start);
+
   /// The result of an operation on several servers, while their parts arrive.
   template <typename Result>
   struct Gathering {

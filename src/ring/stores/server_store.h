@@ -73,6 +73,11 @@ class ServerStore : public Store {
              Done<StoreOutcome> /*done*/) override {
     KVF_CHECK(false);
   }
+  /// A memcached server has one database, which only wipe() empties.
+  void clear(std::uint32_t /*database*/, std::string_view /*stamps*/,
+             Done<StoreOutcome> /*done*/) override {
+    KVF_CHECK(false);
+  }
   /// Runs the query's command with read().
   void browse(const KeyQuery& query, Done<Browsed> done) override;
   /// Fails the outstanding operations, and opens again later.

@@ -79,8 +79,16 @@ const Clients::Request* Clients::flush(Machine& machine) {
   if (!takes_requests(machine)) {
     return nullptr;
   }
+  std::vector<std::string> keys = keys_;
+  std::string query;
+  if (cluster_.layout().has_databases && run_.chance(0.93)) {
+    const std::uint32_t database = database_of(keys[run_.below(keys.size())]);
+    std::erase_if(keys,
+                  [database](const std::string& key) { return database_of(key) != database; });
+    query = encode(whole_walk(KeyQuery::Kind::Flush, database));
+  }
   Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
-                           {.kind = Command::Kind::Delete, .keys = keys_});
+                           {.kind = Command::Kind::Delete, .keys = keys});
   // A walk can miss a key that has yet to arrive from another datacenter, or from a member with
   // protocol 1, which cannot list its keys.
   request.is_durable = cluster_.layout().datacenters.size() == 1 &&
@@ -89,7 +97,7 @@ const Clients::Request* Clients::flush(Machine& machine) {
   flushes_.push_back(&request);
   record(request);
   machine.engine()->run_keyless(
-      {.kind = request.kind, .level = request.level},
+      {.kind = request.kind, .level = request.level, .command = query},
       [this, &request](OperationResult&& result) { finish(request, result); });
   return &request;
 }
@@ -392,7 +400,7 @@ void Clients::check_flushes() {
     return;
   }
   const History::Moment end = std::ranges::max(flushes_, {}, &Request::ended)->ended;
-  const Stamp epoch = cluster_.members().front()->saved_state().value_or(NodeState()).epoch;
+  const Stamp epoch = cluster_.members().front()->server.image.last_flush();
   const auto is_erased = [&epoch](const Execution& one) {
     return one.is_logged && one.epoch.value_or(epoch) < epoch;
   };

@@ -51,6 +51,7 @@ class Clients {
   /// Sends the commands that a log serves as one batch, like a worker, and the others one by one.
   std::vector<const Request*> send_batch(Machine& machine, std::vector<Command> commands,
                                          ring::Consistency level);
+  /// In a run with several databases, it mostly flushes just one.
   const Request* flush(Machine& machine);
   const Request* watch(Machine& machine, std::vector<std::string> keys, ring::Consistency level);
   /// The parts have one tag. Some declare only their first key, as a script may.

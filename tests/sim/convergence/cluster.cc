@@ -134,6 +134,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.id = id_of(machine.node);
   machine.protocol = protocol;
   machine.server.is_cache = layout_.are_caches;
+  machine.server.has_databases = layout_.has_databases;
   machine.server.name = machine.node.name;
   machine.server.reorders = layout_.stores_reorder;
   machine.server.sync_time = layout_.sync_time;

@@ -28,7 +28,8 @@ struct Layout {
   std::size_t members_max = 6;          // No node joins a ring of this size.
   bool are_stores_nearly_full = false;  // Their tombstones then need an urgent purge.
   bool are_caches = false;              // The stores report that they are volatile.
-  bool has_even_tokens = false;         // Otherwise they are random.
+  bool has_databases = false;    // The keys are spread over kDatabases, which clients often flush.
+  bool has_even_tokens = false;  // Otherwise they are random.
 };
 
 class Cluster {

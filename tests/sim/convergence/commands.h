@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/base/clock.h"
+#include "ring/model/key_name.h"
 #include "ring/model/version.h"
 
 namespace kvferry::convergence::sim {
@@ -92,7 +93,7 @@ struct Execution {
   std::vector<Entry> after{};
   std::string reply{};
   bool is_logged = false;        // The leader of a log has run it.
-  std::optional<Stamp> epoch{};  // That of the store, in a run with flushes.
+  std::optional<Stamp> epoch{};  // The store's last_flush(), in a run with flushes.
 
   bool has_changed() const { return before != after; }
 };
@@ -109,6 +110,12 @@ inline constexpr char kVolatileMark = '~';
 
 inline bool is_volatile(std::string_view key) noexcept {
   return key.find(kVolatileMark) != std::string_view::npos;
+}
+
+inline constexpr std::uint32_t kDatabases = 2;
+/// In a run with several databases, the last digit of a key's tag chooses one.
+inline std::string name_in_database(std::string_view key) {
+  return key_name(static_cast<std::uint32_t>(key[key.find('}') - 1]) % kDatabases, key);
 }
 
 /// Keys with the same tag have the same owners, so one request may name them together.

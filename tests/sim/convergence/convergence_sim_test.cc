@@ -154,6 +154,18 @@ TEST_P(ConvergenceSim, KeepsThePromisesAndItsReplicasThroughRoutineEvents) {
   }
 }
 
+TEST_P(ConvergenceSim, RevivesNoFlushedKeyAndLosesNoLaterWrite) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_flushes(seed, statistics), ""); });
+  for (const std::string_view event :
+       {"flushes done", "flushes unknown", "databases cleared at once",
+        "databases erased key by key", "direct overwrites", "log copies", "nodes joined"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
@@ -178,6 +190,9 @@ struct Removal {
     Statistics statistics;
     if (scenario == nullptr && safeguard >= Safeguard::EqualRingIds) {
       return run_random_mistake(seed, statistics, removed);
+    }
+    if (safeguard > Safeguard::InheritFlush && safeguard <= Safeguard::EqualFlushStamps) {
+      return run_random_flushes(seed, statistics, removed);
     }
     const auto protocols =
         safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
@@ -233,6 +248,9 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"FoundingWitnesses", Safeguard::FoundingWitnesses, 1, run_write_without_witness},
     {"FoundFromBest", Safeguard::FoundFromBest, 69},
     {"InheritFlush", Safeguard::InheritFlush, 1, run_flush_across_founding},
+    {"SpareLaterWrites", Safeguard::SpareLaterWrites},
+    {"DropFlushedEffects", Safeguard::DropFlushedEffects},
+    {"EqualFlushStamps", Safeguard::EqualFlushStamps},
     {"UnorderedBarrier", Safeguard::UnorderedBarrier, 1, run_unordered_overwrite},
     {"PiecesOfOneVersion", Safeguard::PiecesOfOneVersion, 1, run_change_between_pieces},
     {"EqualRingIds", Safeguard::EqualRingIds, 1, run_stranger_at_members_address},

@@ -245,7 +245,7 @@ void FakeStore::try_to_open() {
                        .is_intact = image.is_intact,
                        .is_volatile = server_.is_cache,
                        .format = "sim",
-                       .databases = {.count = 1},
+                       .databases = {.count = server_.has_databases ? kDatabases : 1},
                        .has_reloaded = !image.is_intact && !image.state.empty(),
                        .takes_pieces = true};
   opening.has_records = std::ranges::any_of(
@@ -279,6 +279,9 @@ void FakeStore::replace(const std::string& key, const Entry& entry) {
   if (run_.is_traced()) {
     run_.trace(server_.name + " STORES " + key + " " + describe(entry.version) + " " +
                describe(entry.content.elements) + " " + std::to_string(entry.expiry));
+  }
+  if (entry.is_present() && server_.image.flushes().covers(key, entry.version.stamp)) {
+    run_.fail("the flushed key " + key + " returns to " + server_.name);
   }
   observer_.on_change(key, find(key), entry);
   if (entry == Entry{}) {
@@ -521,22 +524,6 @@ void FakeStore::list_segment(std::uint32_t segment, Done<Listing> done) {
   });
 }
 
-void FakeStore::browse(const KeyQuery& /*query*/, Done<Browsed> done) {
-  submit(0, {}, std::move(done), [this] {
-    Browsed browsed{.outcome = StoreOutcome::Done};
-    for (const auto& [key, entry] : server_.image.entries) {
-      if (find(key).is_present()) {
-        browsed.page.words.push_back(key);
-      }
-    }
-    return browsed;
-  });
-}
-
-Removal FakeStore::removal_of(std::string_view key) const {
-  return {.command = encode(Command{.kind = Command::Kind::Delete, .keys = {std::string(key)}})};
-}
-
 void FakeStore::scan(const std::string& cursor, Done<ScanPage> done) {
   submit(0, {}, std::move(done), [this, cursor] {
     ScanPage page{.outcome = StoreOutcome::Done};
@@ -565,8 +552,50 @@ void FakeStore::save(std::string_view state, Done<StoreOutcome> done) {
   });
 }
 
+void FakeStore::browse(const KeyQuery& query, Done<Browsed> done) {
+  submit(0, {}, std::move(done), [this, database = query.database] {
+    Browsed browsed{.outcome = StoreOutcome::Done};
+    for (const auto& [key, entry] : server_.image.entries) {
+      if (find(key).is_present() && database_of(key) == database) {
+        browsed.page.words.emplace_back(plain_key_of(key));
+      }
+    }
+    return browsed;
+  });
+}
+
+Removal FakeStore::removal_of(std::string_view key) const {
+  const std::string name = server_.has_databases ? name_in_database(key) : std::string(key);
+  return {.command = encode(Command{.kind = Command::Kind::Delete, .keys = {name}})};
+}
+
 void FakeStore::check_wipe(Done<FlushRefusals> done) {
-  submit(0, {}, std::move(done), [] { return FlushRefusals{.outcome = StoreOutcome::Done}; });
+  submit(0, {}, std::move(done), [this] {
+    return FlushRefusals{.outcome = StoreOutcome::Done,
+                         .databases = std::vector<std::uint32_t>(server_.has_databases, 1)};
+  });
+}
+
+void FakeStore::clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) {
+  if (!changing_keys_.empty()) {
+    run_.fail(server_.name + " clears a database beside a change of " + *changing_keys_.begin());
+  }
+  await_fsync();
+  submit(kAllStripes, {}, std::move(done), [this, database, bytes = std::string(stamps)] {
+    run_.count("databases cleared at once");
+    const std::uint64_t time = FlushStamps::parse(bytes).value_or(FlushStamps()).time_of(database);
+    for (auto& [key, entry] : server_.image.entries) {
+      if (database_of(key) == database) {
+        if (entry.version.stamp.time >= time) {
+          run_.fail("a flush erases a later write of " + key + " on " + server_.name);
+        }
+        entry = {.version = run_.chance(0.5) ? entry.version : Version()};
+      }
+    }
+    std::erase_if(server_.image.entries, [](const auto& one) { return one.second == Entry{}; });
+    store_flush_stamps(bytes);
+    return StoreOutcome::Done;
+  });
 }
 
 void FakeStore::wipe(std::string_view state, Done<StoreOutcome> done) {

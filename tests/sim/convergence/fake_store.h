@@ -31,6 +31,9 @@ struct StoreImage {
   /// committed.
   std::map<std::uint32_t, std::uint64_t> committed{};
 
+  FlushStamps flushes() const;
+  /// Of the whole ring, or of one database.
+  Stamp last_flush() const;
   bool knows_committed(const Version& version) const;
   void set_hard_state(std::uint64_t slot, std::string_view bytes);
 };
@@ -57,6 +60,7 @@ struct StoreServer {
   bool reorders = false;
   bool is_slow = false;
   bool is_cache = false;
+  bool has_databases = false;
   base::Micros fsync_time{};    // Each save and each work that writes takes this much longer.
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   double stall_chance = 0;      // Of each call, and again of its reply.
@@ -84,6 +88,7 @@ class StoreObserver {
   /// The store is about to replace `before` with `after`.
   virtual void on_change(const std::string& key, const Entry& before, const Entry& after) = 0;
   virtual void on_executed(const Command& command, const Execution& execution) = 0;
+  virtual void on_flushed(const FlushStamps& stamps) = 0;
 
  protected:
   ~StoreObserver() = default;
@@ -133,6 +138,7 @@ class FakeStore final : public Store {
   void save(std::string_view state, Done<StoreOutcome> done) override;
   void check_wipe(Done<FlushRefusals> done) override;
   void wipe(std::string_view state, Done<StoreOutcome> done) override;
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) override;
   void begin_refill(bool is_damaged) override;
   void end_refill() override { server_.set_aside.reset(); }
 
@@ -195,6 +201,7 @@ class FakeStore final : public Store {
   /// Commands work on staged entries, so that the observer sees one change for each version.
   Entry& staged(const std::string& key);
   void store_staged();
+  void store_flush_stamps(std::string_view bytes);
   Execution run_staged(const Command& command);
   /// Also draws the command's salt, and reports to the observer.
   Execution run_for_client(Command& command, bool is_logged = false);

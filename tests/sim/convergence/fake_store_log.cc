@@ -6,6 +6,7 @@
 #include "core/base/check.h"
 #include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/replica/replay_plan.h"
+#include "tests/sim/convergence/describe.h"
 #include "tests/sim/convergence/fake_store.h"
 
 namespace kvferry::convergence::sim {
@@ -55,6 +56,29 @@ bool needs_memory(const LogRequest& request) {
 }
 
 }  // namespace
+
+FlushStamps StoreImage::flushes() const {
+  const auto stored = hard_state.find(kFlushStampsSlot);
+  return FlushStamps::parse(stored == hard_state.end() ? "" : stored->second)
+      .value_or(FlushStamps());
+}
+
+Stamp StoreImage::last_flush() const {
+  const base::Result<NodeState> saved = parse_node_state(state);
+  return std::max(saved ? saved->epoch : Stamp(), {.time = flushes().latest()});
+}
+
+void FakeStore::store_flush_stamps(std::string_view bytes) {
+  server_.image.hard_state[kFlushStampsSlot] = bytes;
+  const FlushStamps stamps = server_.image.flushes();
+  run_.trace(server_.name + " has FLUSHED up to " + describe(Version{{.time = stamps.latest()}}));
+  for (const auto& [key, entry] : server_.image.entries) {
+    if (find(key).is_present() && stamps.covers(key, entry.version.stamp)) {
+      run_.fail(key + " survives a flush on " + server_.name);
+    }
+  }
+  observer_.on_flushed(stamps);
+}
 
 bool StoreImage::knows_committed(const Version& version) const {
   const auto until = committed.find(version.stamp.origin);
@@ -164,6 +188,11 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
 }
 
 LogApplied FakeStore::apply_now(const LogWork& work) {
+  if (work.slot == kFlushStampsSlot) {
+    run_.count("databases erased key by key");
+    store_flush_stamps(work.hard_state);
+    return {.outcome = StoreOutcome::Done};
+  }
   if (work.hard_state.empty()) {
     KVF_CHECK(work.steps.empty());
     server_.image.hard_state.erase(work.slot);

@@ -178,12 +178,30 @@ bool Process::is_latest_of_own_key(const std::string& key, const Version& versio
 void Process::on_executed(const Command& command, const Execution& execution) {
   Execution& noted = ledger_.executions[command.element].emplace_back(execution);
   noted.number = ++ledger_.execution_count;
-  if (const auto state = ledger_.has_flushes ? machine_.saved_state() : std::nullopt) {
-    noted.epoch = state->epoch;
+  if (ledger_.has_flushes && machine_.saved_state()) {
+    noted.epoch = machine_.server.image.last_flush();
   }
 }
 
+void Process::on_flushed(const FlushStamps& stamps) {
+  for (const FlushStamp& stamp : stamps.all()) {
+    ledger_.flushes.raise(stamp);
+  }
+}
+
+bool Process::may_be_flushed(const std::string& key, const Version& version) const {
+  return ledger_.flushes.covers(key, version.stamp) ||
+         std::ranges::any_of(machine_.server.image.hard_state, [&](const auto& slot) {
+           const log::PendingFlush flush = parse_hard_state(slot.second).flush;
+           return flush.database() == database_of(key) && version.stamp.time < flush.time;
+         });
+}
+
 void Process::on_change(const std::string& key, const Entry& before, const Entry& after) {
+  // A replica may hold anything for a key that a flush is about to erase, or has erased.
+  if (may_be_flushed(key, std::max(before.version, after.version))) {
+    return;
+  }
   const bool is_purge = !before.is_present() && after == Entry{};
   // A logged version may be rolled back, and the histories show whether that was right.
   if (after.version < before.version && !is_purge && !before.version.is_logged() &&
@@ -205,7 +223,7 @@ void Process::on_change(const std::string& key, const Entry& before, const Entry
   // fetches those keys, which the final comparison of the replicas checks.
   const bool may_skip_effects = machine_.server.limits.item_bytes_max != 0;
   if (after.version.is_zero() || is_volatile(key) || machine_.server.has_wrong_data ||
-      may_skip_effects) {
+      may_skip_effects || may_be_flushed(key, after.version)) {
     return;
   }
   const Content& first =

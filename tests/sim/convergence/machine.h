@@ -25,6 +25,7 @@ struct Ledger {
   std::map<Element, std::vector<Execution>> executions{};         // Of each request.
   std::uint64_t execution_count = 0;
   bool has_flushes = false;
+  FlushStamps flushes{};  // Those that some store has applied.
   /// Whether a replica that discards a write which it knew to be committed fails the run. Only
   /// `force`, and a majority of stores that forget, may make one do that.
   bool guards_commits = false;
@@ -91,9 +92,11 @@ class Process final : private EngineHost, private Environment, private StoreObse
            std::initializer_list<base::LogField> fields) override;
   void on_change(const std::string& key, const Entry& before, const Entry& after) override;
   void on_executed(const Command& command, const Execution& execution) override;
+  void on_flushed(const FlushStamps& stamps) override;
 
   /// Gives the network and the engine their addresses, as the control thread does.
   void follow();
+  bool may_be_flushed(const std::string& key, const Version& version) const;
   bool votes_for(const std::string& key) const;
   bool is_latest_of_own_key(const std::string& key, const Version& version) const;
   void add_statistics(const Report& report);

@@ -618,6 +618,31 @@ std::string run_random_routine(std::uint64_t seed, Statistics& statistics) {
   return run.violation();
 }
 
+std::string run_random_flushes(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
+  Run run(seed, statistics);
+  Layout layout = random_layout(run, removed, Protocols::Any);
+  const std::size_t kind = run.below(10);
+  const auto racks = run.one_of<std::size_t>({2, 3, 3, 3, 3, 3, 4, 5});
+  layout.datacenters = {std::vector<std::size_t>(kind < 2 ? 3 : racks, 1)};
+  layout.settings.options.ordering_datacenter = {};
+  layout.settings.protocol = kLatestProtocol;
+  layout.keeps_records = layout.keeps_records || kind < 4;
+  layout.has_databases = true;
+  std::vector<std::string> keys = random_keys(run);
+  std::ranges::transform(keys, keys.begin(), name_in_database);
+  RandomRun random(run, std::move(layout), keys);
+  if (kind == 0) {
+    random.play_fork(Fork::DrillWithFlush);
+  } else if (kind == 1) {
+    random.play_doubt();
+  } else if (kind < 4) {
+    random.play_routine();
+  } else {
+    random.play(Protocols::Any);
+  }
+  return run.violation();
+}
+
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics) {
   Run run(seed, statistics);
   Layout layout = random_layout(run, Safeguard::None, Protocols::Any);

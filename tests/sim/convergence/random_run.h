@@ -32,6 +32,9 @@ std::string run_random_doubt(std::uint64_t seed, Statistics& statistics);
 /// The same for a ring with slow disks, small steps of its clocks, and many flushes.
 std::string run_random_routine(std::uint64_t seed, Statistics& statistics);
 
+/// Any of these runs, in a ring that begins with one range, and whose clients flush its databases.
+std::string run_random_flushes(std::uint64_t seed, Statistics& statistics,
+                               Safeguard removed = Safeguard::None);
 /// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);
 

@@ -40,6 +40,10 @@ void Workload::choose_mixture() {
   levels_ = {DcQuorum};
   add_some(run_, 0.35, levels_, {DcOne, DcSafeQuorum, DcEachSafeQuorum});
   flush_chance_ = run_.chance(0.1) ? 0.04 : 0;
+  if (cluster_.layout().has_databases) {
+    flush_chance_ = run_.one_of({0.03, 0.1});
+    add_some(run_, 0.4, levels_, {DcOne});
+  }
   batch_chance_ = run_.one_of({0.0, 0.7, 0.7, 1.0});
   key_count_ = clients_.keys().size();
   serial_tags_.clear();

@@ -87,18 +87,16 @@ def test_a_node_that_was_down_gets_writes_and_deletes(start_ring, kind):
 
 
 @pytest.mark.parametrize("kind", STORES)
-def test_a_flush_is_refused_while_a_node_is_down(start_ring, kind):
+def test_a_flush_reaches_a_node_that_was_down(start_ring, kind):
     ring = start_ring(kind=kind)
     first, _, away = ring.nodes
     values = ring.fill(first, 5)
     ring.take_down(away)
     with ring.strings(first) as client:
-        assert not client.flush()
-        ring.start(away)
-        ring.wait_serving().wait_stored(values)
         assert client.flush()
         assert client.set("key:1", b"after")
-    ring.wait_stored({**dict.fromkeys(values), "key:1": b"after"})
+    ring.start(away)
+    ring.wait_serving().wait_stored({**dict.fromkeys(values), "key:1": b"after"})
     ring.wait(lambda: all(ring.report(node)["records"] == 1 for node in ring.nodes), "the flush has removed all older records")
 
 

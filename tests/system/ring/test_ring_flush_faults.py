@@ -38,7 +38,7 @@ def fill(ring, node, count: int) -> dict:
 
 
 @pytest.mark.parametrize("store", STORES)
-def test_a_flush_of_one_range_is_atomic_fails_no_write_and_needs_all_members(tmp_path, cleanup, store):
+def test_a_flush_of_one_range_is_atomic_fails_no_write_and_needs_a_majority(tmp_path, cleanup, store):
     def connected(node):
         client = ring.client(node)
         cleanup.add(client.close)
@@ -66,12 +66,13 @@ def test_a_flush_of_one_range_is_atomic_fails_no_write_and_needs_all_members(tmp
                 assert ring.insist(node, "EXISTS", *values) == 0
                 traffic.wait_progress()
 
-        leader, _, absent = ring.wait_healthy().leader_first()
+        leader, *absent = ring.wait_healthy().leader_first()
         values = ring.write(leader, numbered("kept", 10))
-        ring.take_down(absent)
-        error = ring.ask(leader, "FLUSHALL")
-        assert isinstance(error, ReplyError) and "may or may not" not in str(error)
-        ring.start_all([absent]).wait_stored(values)
+        ring.crash(*absent)
+        for command in ("FLUSHALL", "FLUSHDB"):
+            error = ring.ask(leader, command)
+            assert isinstance(error, ReplyError) and "may or may not" not in str(error)
+        ring.start_all(absent).wait_stored(values)
 
 
 def check_outcome(ring, reply, old: dict, concurrent: dict, later: dict):
@@ -128,19 +129,20 @@ def test_a_flush_outlasts_its_clients_connection_only_briefly(tmp_path, store):
         leader, coordinator, follower = ring.wait_healthy().leader_first()
         old = ring.write(leader, numbered("old", 20))
         with frozen(ring, follower):
-            with ring.client(coordinator) as client:
-                client.send(request("FLUSHALL"))
-                time.sleep(MESSAGE_SECONDS)
-            time.sleep(UNATTENDED_SECONDS)
+            with frozen(ring, leader):
+                with ring.client(coordinator) as client:
+                    client.send(request("FLUSHALL"))
+                    time.sleep(MESSAGE_SECONDS)
+                time.sleep(UNATTENDED_SECONDS)
             later = ring.write(leader, numbered("later", 20))
         time.sleep(MESSAGE_SECONDS)
         check_outcome(ring, None, old, {}, later)
 
 
-def flush_with_fault(ring, fault, victim_role: str, fsyncs: float):
+def flush_with_fault(ring, command: str, fault, victim_role: str, fsyncs: float):
     """The fault strikes when the flush has had the time for that many fsyncs."""
     ring.wait_healthy()
-    name = "%s:%s" % (victim_role, fsyncs)
+    name = "%s:%s:%s" % (command, victim_role, fsyncs)
     old = ring.write(ring.leader(), numbered("old", 20))
     leader, follower, other = ring.leader_first()
     coordinator, victim = {"coordinator": (follower, follower), "leader": (follower, leader), "follower": (follower, other),
@@ -150,7 +152,7 @@ def flush_with_fault(ring, fault, victim_role: str, fsyncs: float):
     with ring.client(coordinator) as client, contextlib.ExitStack() as fault_ends:
         assert client.value("PING") == b"PONG"
         with ring.slow_disks():
-            client.send(request("FLUSHALL"))
+            client.send(request(command))
             time.sleep(fsyncs * FSYNC_MS / 1000)
             fault_ends.enter_context(fault(ring, victim))
         for node in survivors:
@@ -180,8 +182,8 @@ def test_a_fault_at_any_step_of_a_flush_loses_no_later_write(tmp_path, store, fa
         pytest.skip("no network namespaces can be made here (%s)" % namespaces.refusal())
     with TrialRing(tmp_path, engine_in_turn(len(store)), store, fsync_ms=FSYNC_MS, has_network=fault is cut_off) as ring:
         ring.start_all()
-        for role, moment in strikes:
-            flush_with_fault(ring, fault, role, moment)
+        for (role, moment), command in itertools.product(strikes, ["FLUSHALL", "FLUSHDB"]):
+            flush_with_fault(ring, command, fault, role, moment)
 
 
 def start_on_small_volumes(ring):
@@ -202,7 +204,8 @@ def start_with_little_memory(ring):
 
 @pytest.mark.parametrize("store, start, refusal", [("durable", start_on_small_volumes, "has no room"),
                                                    ("redis", start_with_little_memory, "OOM")], ids=STORES)
-def test_a_flush_empties_full_stores(tmp_path, store, start, refusal):
+@pytest.mark.parametrize("command", ["FLUSHALL", "FLUSHDB"])
+def test_a_flush_empties_full_stores(tmp_path, command, store, start, refusal):
     value = random.Random(0).randbytes(100_000)
     with TrialRing(tmp_path, engine_in_turn(len(store) + 1), store) as ring:
         start(ring)
@@ -220,7 +223,7 @@ def test_a_flush_empties_full_stores(tmp_path, store, start, refusal):
                 with each.store.client() as server:
                     assert server.value("CONFIG", "SET", "maxmemory", VOLUME_BYTES // 4) == b"OK"
 
-        assert ring.ask(node, "FLUSHALL") == b"OK"
+        assert ring.ask(node, command) == b"OK"
         assert ring.insist(node, "DBSIZE") == 0
         ring.wait_stored(ring.write(node, {"after": value}))
         ring.wait_healthy()

@@ -83,6 +83,8 @@ def test_an_upgraded_ring_goes_back_node_by_node(tmp_path, store):
 
         restart_in_turn({})
         assert ring.insist(ring.leader(), "FLUSHALL") == b"OK"
+        ring.write(ring.leader(), numbered("flushed", 50))
+        assert ring.insist(ring.leader(), "FLUSHDB") == b"OK"
         with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
             values = restart_in_turn({})
         assert ring.insist(ring.leader(), "DBSIZE") == len(values)
@@ -114,13 +116,14 @@ def test_databases_and_long_keys_are_refused_until_the_last_node_is_upgraded(tmp
 
 
 @pytest.mark.parametrize("store", ["durable", "redis"])
-def test_an_upgraded_node_flushes_a_mixed_ring(tmp_path, store):
+@pytest.mark.parametrize("command", ["FLUSHALL", "FLUSHDB"])
+def test_an_upgraded_node_flushes_a_mixed_ring(tmp_path, command, store):
     with old_ring(tmp_path, store) as ring:
         nodes = ring.leader_first()[::-1]
         for node in nodes:
             with restarted(ring, node):
                 old = ring.write(ring.running()[0], numbered("old", 2000))
-            assert ring.wait_healthy().ask(node, "FLUSHALL") == b"OK"
+            assert ring.wait_healthy().ask(node, command) == b"OK"
             later = ring.write(node, {"later": node.rack.encode()})
             for each in nodes:
                 assert ring.insist(each, "KEYS", "*") == [b"later"]

@@ -70,12 +70,17 @@ def test_a_flush_of_database_0_never_erases_the_first_key_of_another_one(ring):
     assert flushes == [b"OK"] * FLUSHES
 
 
-def test_a_flush_of_the_only_database_leaves_no_tombstones(ring):
-    with ring.client(ring.nodes[0]) as client:
-        fill(client, {0: WANTED[0]})
-        assert pipeline(client, [("FLUSHDB",), ("DBSIZE",)]) == [b"OK", 0]
-    for node in ring.nodes:
-        ring.wait(lambda node=node: "\nkvferry_ring_records 0\n" in node.console("/metrics"), "the store is emptied at once")
+@pytest.mark.parametrize("store, database", [("durable", 0), ("memory", 0), ("memory", 1)])
+def test_the_records_of_a_flushed_database_go_even_with_a_node_down(tmp_path, store, database):
+    with TrialRing(tmp_path, engine_in_turn(database), store) as ring:
+        for node in ring.nodes:
+            node.edit("ring:\n", "ring:\n  sweep_interval: 1s\n")
+        leader, _, absent = ring.start_all().leader_first()
+        with ring.client(leader) as client:
+            fill(client, {database: WANTED[database]})
+            assert pipeline(client, [("SELECT", database), ("FLUSHDB",), ("DBSIZE",)]) == [b"OK", b"OK", 0]
+        ring.crash(absent)
+        ring.wait(lambda: all(ring.report(node)["records"] == 0 for node in ring.running()), "the records are gone")
 
 
 def test_a_backup_and_a_copy_have_all_databases(ring, redis_server, tmp_path):

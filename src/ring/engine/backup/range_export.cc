@@ -40,6 +40,7 @@ RangeExport::RangeExport(NodeContext& node, const RangeLogs& logs, BrowseService
       ballot_(ballot),
       places_(std::move(places)),
       generation_(node.state.generation()),
+      flushes_hash_(node.applied_flushes.hash()),
       takes_pieces_(request.takes_pieces.value_or(false)),
       is_forced_(request.is_forced.value_or(false)) {}
 
@@ -57,6 +58,10 @@ const log::HardState* RangeExport::check_replica() {
   const RangeReplica* const replica = logs_.find(ballot_);
   if (!node_.state.is_current(generation_) || replica == nullptr || !replica->is_running()) {
     fail("its store has failed, or the range has begun a new log");
+    return nullptr;
+  }
+  if (node_.known_flushes.hash() != flushes_hash_) {
+    fail("a database has been flushed meanwhile");
     return nullptr;
   }
   const log::HardState& hard_state = replica->log().hard_state();

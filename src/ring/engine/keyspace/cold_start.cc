@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "ring/engine/keyspace/flush_path.h"
+#include "ring/engine/keyspace/flush_poll.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/state/node_context.h"
@@ -49,8 +49,11 @@ void ColdStart::step() {
     return;
   }
   blocked_since_.reset();
-  check_flush(node_, starters, false, [this, starters](const FlushCheck& check) {
-    if (check.refusal.empty() && check.have_all_answered && starters == find_starters()) {
+  const auto have_all_consented = [count = starters.size()](const FlushReplies& replies) {
+    return FlushCheck(replies, false).consenting.size() == count;
+  };
+  poll_members(node_, starters, {}, have_all_consented, [=, this](const FlushReplies& replies) {
+    if (have_all_consented(replies) && starters == find_starters()) {
       start(starters);
     }
   });

@@ -2,19 +2,19 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "ring/engine/keyspace/flush_plan.h"
+#include "ring/engine/keyspace/flush_poll.h"
 #include "ring/engine/keyspace/ring_walk.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/ranges/coordinator/dispatcher.h"
-#include "ring/engine/ranges/coordinator/routes.h"
 #include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/ranges/log_transport.h"
-#include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
@@ -25,6 +25,16 @@ constexpr unsigned kFlushSubmissionsMax = 8;
 /// A client may send a flush and leave, so its flush goes on for this long. A node that loses its
 /// majority waits longer than this before it closes its clients' connections.
 constexpr base::Millis kUnattendedFlushTimeMax{1'000};
+
+std::vector<NodeId> emptied_members(const FlushReplies& replies) {
+  std::vector<NodeId> members;
+  for (const auto& [member, reply] : replies) {
+    if (reply.is_done) {
+      members.push_back(member);
+    }
+  }
+  return members;
+}
 
 class RingFlush final : public ClientRequest {
  public:
@@ -39,73 +49,102 @@ class RingFlush final : public ClientRequest {
   void attempt() override {
     members_.assign(node_.roster.others().begin(), node_.roster.others().end());
     members_.push_back(node_.self());
-    const auto is_away = [this](NodeId id) { return !node_.peers.is_responsive(id); };
-    const bool has_all = std::erase_if(members_, is_away) == 0;
-    is_complete_ = has_all;
-    if (may_have_run_) {
-      has_all ? start_epoch() : give_up();
-    } else if (has_all || choose_way() == FlushWay::Walk) {
-      check([this](FlushWay way) { way == FlushWay::Log ? submit() : hold_requests(); });
-    } else {
+    std::erase_if(members_, [this](NodeId id) { return !node_.peers.is_responsive(id); });
+    if (!is_majority(members_) && (may_have_run_ || choose_way() != FlushWay::Walk)) {
       give_up();
+    } else if (may_have_run_) {
+      start_epoch();
+    } else {
+      check(&RingFlush::hold_requests);
     }
   }
 
-  /// In a ring with one database, FLUSHDB is the same as FLUSHALL.
-  bool is_flushdb() const {
-    return !operation_.command.empty() && parts_.protocol.common_databases().count > 1;
+  /// Whether `members` could take a write of any key: for each range they are a majority of this
+  /// datacenter, and of the one that orders.
+  bool is_majority(std::span<const NodeId> members) const {
+    const auto has_majority_in = [&](const Range& range, std::uint32_t datacenter) {
+      return 2 * std::ranges::count_if(range.owners,
+                                       [&](const Owner& owner) {
+                                         return owner.datacenter == datacenter &&
+                                                std::ranges::count(members, owner.id) != 0;
+                                       }) >
+             node_.layout().rack_count(datacenter);
+    };
+    return std::ranges::all_of(node_.layout().ranges(), [&](const Range& range) {
+      return has_majority_in(range, range.local_datacenter()) &&
+             (!parts_.directory.is_on() ||
+              has_majority_in(range, parts_.directory.layout()->datacenter));
+    });
+  }
+
+  /// Returns nothing for a flush of all databases. In a ring with only one, FLUSHDB is such a
+  /// flush.
+  std::optional<std::uint32_t> database() const {
+    KeyQuery query;
+    const bool spares_others =
+        decode(operation_.command, query) && (query.database != 0 || check_.databases.size() > 1 ||
+                                              parts_.protocol.common_databases().count != 1);
+    return spares_others ? std::optional(query.database) : std::nullopt;
+  }
+
+  /// An absent member of an earlier release would ignore the stamp, and keep its keys. A replica
+  /// cannot erase before it has read its records, and the log would stand still meanwhile.
+  bool can_apply_stamp() const {
+    const auto offers_stamps = [this](NodeId id) { return node_.peers.offers_flush_stamps(id); };
+    if (!node_.members.list().exists() ||
+        !std::ranges::all_of(node_.roster.others(), offers_stamps)) {
+      return false;
+    }
+    const NodeId leader =
+        parts_.directory.last_leader_of(parts_.directory.layout()->ranges.front());
+    return is_majority(check_.indexed) && std::ranges::count(check_.indexed, leader) ==
+                                              std::ranges::count(check_.consenting, leader);
   }
 
   FlushWay choose_way() const {
-    KeyQuery query;
     const auto is_of_caches = [this](const Range& range) { return node_.peers.are_caches(range); };
     const bool gets_answers = parts_.transport.is_reachable() || node_.roster.others().empty();
-    // On Redis servers, a FLUSHDB always deletes by pages.
-    const StoreOpening& store = node_.state.opening();
-    const bool is_embedded = store.is_volatile || store.format == kDurableFormat;
-    const bool may_have_others =
-        databases_.size() > 1 || (is_flushdb() && !(is_embedded && is_complete_));
+    const bool has_one_log =
+        node_.layout().is_one_group() && parts_.directory.is_on() && gets_answers;
+    const bool is_first = database() == 0U;
     return choose_flush_way(
-        {.spares_databases =
-             decode(operation_.command, query) && (query.database != 0 || may_have_others),
-         .spares_empty_databases = is_flushdb(),
-         .has_one_datacenter = node_.layout().datacenters().size() == 1,
+        {.spares_databases = database().has_value(),
+         .are_others_empty = is_first && check_.databases.size() == 1 &&
+                             check_.consenting.size() > node_.roster.others().size(),
+         .has_unversioned_keys =
+             is_first && std::ranges::any_of(node_.buckets.all(), &ring::BucketType::copies_max),
+         .can_apply_stamp = has_one_log && can_apply_stamp(),
          .has_range_of_caches = std::ranges::any_of(node_.layout().ranges(), is_of_caches),
-         .has_one_log = node_.layout().is_one_group() && parts_.directory.is_on() && gets_answers,
+         .has_one_log = has_one_log,
          .has_earlier_release = node_.peers.lacks_flush_protocol()});
   }
 
-  /// Asks the members' stores, and calls `go_on` if the flush can be atomic.
-  void check(base::Callback<void(FlushWay)> go_on) {
-    if (parts_.directory.is_on() && is_flushdb()) {
-      const LogRange& range = parts_.directory.layout()->ranges.front();
-      checked_position_ = encode(parts_.routes.route_of(range).submitter.position());
-    }
-    check_flush(
-        node_, members_, operation_.is_flushall,
-        [this, self = shared_from_this(), next = std::move(go_on)](FlushCheck&& check) mutable {
-          databases_ = std::move(check.databases);
-          is_complete_ = is_complete_ && check.have_all_answered;
+  /// Asks the members' stores, and takes the way that their replies allow. One store that forbids
+  /// flushes stops it, because that is an operator's decision. One that has failed does not.
+  void check(void (RingFlush::*toward_epoch)()) {
+    poll_members(
+        node_, members_, {},
+        [this](const FlushReplies& replies) {
+          return is_majority(FlushCheck(replies, operation_.is_flushall).consenting);
+        },
+        [this, self = shared_from_this(), toward_epoch](const FlushReplies& replies) {
+          check_ = FlushCheck(replies, operation_.is_flushall);
+          const bool has_majority = is_majority(check_.consenting);
           const FlushWay way = choose_way();
-          if (!check.refusal.empty()) {
-            answer(Outcome::Done, std::move(check.refusal));
+          if (!check_.refusal.empty()) {
+            answer(Outcome::Done, check_.refusal);
+          } else if (!has_majority && !check_.failure.empty()) {
+            answer(Outcome::Done, check_.failure);
           } else if (way == FlushWay::Walk) {
             walk();
-          } else if (!is_complete_) {
+          } else if (!has_majority) {
             retry_or_give_up();
           } else {
-            next(FlushWay{way});
+            members_ = check_.consenting;
+            way == FlushWay::Log ? submit(log::flush_scope_of(database()))
+                                 : (this->*toward_epoch)();
           }
         });
-  }
-
-  /// A FLUSHDB must not erase a key that another database has got since the last check.
-  void check_again(base::Callback<void()> go_on) {
-    if (is_flushdb()) {
-      check([next = std::move(go_on)](FlushWay /*way*/) mutable { next(); });
-    } else {
-      go_on();
-    }
   }
 
   void walk() {
@@ -120,95 +159,88 @@ class RingFlush final : public ClientRequest {
   /// Deletes the keys of the databases from `database` on.
   void walk_databases(std::uint32_t database) {
     operation_.command = encode(whole_walk(KeyQuery::Kind::Flush, database));
-    walk_ring(
-        node_, parts_.directory, parts_.dispatcher, operation_,
-        [this, self = shared_from_this(), database](OperationResult&& result) {
-          const auto next = databases_.upper_bound(database);
-          if (result.outcome == Outcome::Done && result.reply.empty() && next != databases_.end()) {
-            walk_databases(*next);
-          } else {
-            const bool is_partial = result.outcome == Outcome::NotExecuted && database != 0;
-            answer(is_partial ? Outcome::Unknown : result.outcome, std::move(result.reply));
-          }
-        });
+    walk_ring(node_, parts_.directory, parts_.dispatcher, operation_,
+              [this, self = shared_from_this(), database](OperationResult&& result) {
+                const auto next = check_.databases.upper_bound(database);
+                if (result.outcome == Outcome::Done && result.reply.empty() &&
+                    next != check_.databases.end()) {
+                  walk_databases(*next);
+                } else {
+                  const bool is_partial = result.outcome == Outcome::NotExecuted && database != 0;
+                  answer(is_partial ? Outcome::Unknown : result.outcome, std::move(result.reply));
+                }
+              });
   }
 
-  /// The log takes a FLUSHDB only at the position from before the last check, so the leader's store
-  /// has been checked with all the entries that precede the flush.
-  void submit() {
+  void submit(log::FlushScope scope) {
     // A client that has given up may be writing again, and the flush would erase those keys.
     if (node_.environment.now() - received_at_ >= kUnattendedFlushTimeMax && operation_.has_left &&
         operation_.has_left()) {
       answer(Outcome::NotExecuted, "the client has disconnected");
       return;
     }
-    parts_.dispatcher.submit({.updates = 1, .is_flush = true, .flush_condition = checked_position_},
-                             [this, self = shared_from_this()](const BatchResult& results) {
-                               OperationResult result = std::move(unpack_results(results).front());
-                               Stamp epoch;
-                               if (result.outcome != Outcome::Done) {
-                                 answer(result.outcome, std::move(result.reply));
-                               } else if (!decode(result.reply, epoch.time)) {
-                                 answer(Outcome::Unknown);
-                               } else if (!epoch.is_zero()) {
-                                 spread(epoch);
-                               } else if (++submissions_ < kFlushSubmissionsMax) {
-                                 check_again([this] { submit(); });
-                               } else if (is_flushdb()) {
-                                 walk();
-                               } else {
-                                 answer(Outcome::NotExecuted,
-                                        "the leader has changed too often; repeat the command");
-                               }
+    parts_.dispatcher.submit({.updates = 1, .is_flush = true, .flush_scope = scope},
+                             [this, self = shared_from_this(), scope](const BatchResult& results) {
+                               on_submitted(scope, std::move(unpack_results(results).front()));
                              });
+  }
+
+  void on_submitted(log::FlushScope scope, OperationResult result) {
+    Stamp stamp;
+    if (result.outcome != Outcome::Done) {
+      answer(result.outcome, std::move(result.reply));
+    } else if (!decode(result.reply, stamp.time)) {
+      answer(Outcome::Unknown);
+    } else if (!stamp.is_zero()) {
+      scope == log::kAllDatabases ? spread(stamp) : answer(Outcome::Done);
+    } else if (++submissions_ < kFlushSubmissionsMax) {
+      submit(scope);
+    } else if (scope != log::kAllDatabases) {
+      walk();
+    } else {
+      answer(Outcome::NotExecuted, "the leader has changed too often; repeat the command");
+    }
+  }
+
+  /// Makes the members enter `epoch`, and passes `done` those that have emptied their stores.
+  void send_epoch(const Stamp& epoch, base::Callback<void(const std::vector<NodeId>&)> done) {
+    poll_members(
+        node_, members_, {.epoch = epoch},
+        [this](const FlushReplies& replies) { return is_majority(emptied_members(replies)); },
+        [self = shared_from_this(), finish = std::move(done)](const FlushReplies& replies) mutable {
+          finish(emptied_members(replies));
+        });
   }
 
   /// The log has decided, so any leader would complete the flush. The client still waits for the
   /// members, so that its reads at DC_ONE find nothing. One emptied store makes the flush last,
   /// even if all others lose the entry.
   void spread(const Stamp& epoch) {
-    const auto is_stored = std::make_shared<bool>(false);
-    const auto join = Join::start([this, self = shared_from_this(), is_stored, epoch](bool) {
-      answer(*is_stored || node_.state.get().epoch >= epoch ? Outcome::Done : Outcome::Unknown);
+    send_epoch(epoch, [this, epoch](const std::vector<NodeId>& emptied) {
+      const bool is_stored = !emptied.empty() || node_.state.get().epoch >= epoch;
+      answer(is_stored ? Outcome::Done : Outcome::Unknown);
     });
-    for (const NodeId member : members_) {
-      node_.messenger.call(member, Flush{.epoch = epoch},
-                           [is_stored, step = join->branch()](const FlushReply* reply) {
-                             *is_stored = *is_stored || (reply != nullptr && reply->is_done);
-                             step(true);
-                           });
-    }
-    join->close();
   }
 
-  /// Asks all members to hold new requests back first. An epoch ends the logs, which would leave
+  /// Asks the members to hold new requests back first. An epoch ends the logs, which would leave
   /// the outcome of their open requests unknown.
   void hold_requests() {
-    const auto join = Join::start([this, self = shared_from_this()](bool /*is_done*/) {
-      check_again([this] { start_epoch(); });
-    });
-    for (const NodeId member : members_) {
-      if (node_.members.is_of_this_release(member)) {
-        node_.messenger.call(member, Flush{.holds_requests = true},
-                             [step = join->branch()](const FlushReply* /*reply*/) { step(true); });
-      }
-    }
-    join->close();
+    std::vector<NodeId> able = members_;
+    std::erase_if(able, [this](NodeId id) { return !node_.members.is_of_this_release(id); });
+    poll_members(
+        node_, able, {.holds_requests = true}, [](const FlushReplies&) { return true; },
+        [this, self = shared_from_this()](const FlushReplies&) {
+          // A FLUSHDB must not erase a key that another database has got since the last check.
+          database() ? check(&RingFlush::start_epoch) : start_epoch();
+        });
   }
 
+  /// A member refuses an epoch below its own, which may already hold acknowledged writes.
   void start_epoch() {
     may_have_run_ = true;
-    // A member refuses an epoch below its own, which may already hold acknowledged writes.
-    const auto join = Join::start([this, self = shared_from_this()](bool is_done) {
-      is_done ? answer(Outcome::Done) : retry_or_give_up();
+    send_epoch(node_.clock.next(), [this](const std::vector<NodeId>& emptied) {
+      is_majority(emptied) ? answer(Outcome::Done) : retry_or_give_up();
     });
-    const Flush request{.epoch = node_.clock.next()};
-    for (const NodeId member : members_) {
-      node_.messenger.call(member, request, [step = join->branch()](const FlushReply* reply) {
-        step(reply != nullptr && reply->is_done);
-      });
-    }
-    join->close();
   }
 
   void retry_or_give_up() {
@@ -223,84 +255,16 @@ class RingFlush final : public ClientRequest {
   Operation operation_;
   const base::SteadyTime received_at_;
   std::vector<NodeId> members_;
-  std::set<std::uint32_t> databases_;  // As in FlushCheck.
-  bool is_complete_ = false;           // All members are up, and have answered each check.
-  std::string checked_position_;       // It is empty unless this is a FLUSHDB.
+  FlushCheck check_;  // The last one.
   unsigned submissions_ = 0;
   bool may_have_run_ = false;  // Some member may have entered an epoch that no log has decided.
 };
 
 }  // namespace
 
-void check_flush(NodeContext& node, std::span<const NodeId> members, bool is_flushall,
-                 base::Callback<void(FlushCheck&&)> done) {
-  const auto check = std::make_shared<FlushCheck>();
-  const auto join = Join::start([check, finish = std::move(done)](bool is_answered) mutable {
-    check->have_all_answered = is_answered;
-    finish(std::move(*check));
-  });
-  for (const NodeId member : members) {
-    node.messenger.call(
-        member, Flush{}, [check, is_flushall, step = join->branch()](const FlushReply* reply) {
-          if (reply != nullptr && reply->refusals && check->refusal.empty()) {
-            const FlushRefusals& found = *reply->refusals;
-            check->refusal = is_flushall && !found.flushall.empty() ? found.flushall : found.any;
-          }
-          if (reply != nullptr && reply->databases) {
-            check->databases.insert(reply->databases->begin(), reply->databases->end());
-          }
-          step(reply != nullptr);
-        });
-  }
-  join->close();
-}
-
 void coordinate_flush(NodeContext& node, const FlushCollaborators& collaborators,
                       Operation operation, OperationHandler done) {
   std::make_shared<RingFlush>(node, collaborators, std::move(operation), std::move(done))->run();
-}
-
-void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
-                 Respond<FlushReply> respond) {
-  if (request.is_cold_start.value_or(false)) {
-    // The sender has checked the stores. A further wait would let a status bring the epoch first.
-    node.state.start_cold(request.epoch, sender);
-    FlushReply reply;
-    respond(&reply);
-    return;
-  }
-  if (request.holds_requests.value_or(false)) {
-    routes.hold([finish = std::move(respond)]() mutable {
-      FlushReply reply;
-      finish(&reply);
-    });
-    return;
-  }
-  auto proceed = [&node, sender, epoch = request.epoch,
-                  respond = std::move(respond)](FlushRefusals&& refusals) mutable {
-    if (epoch.is_zero()) {
-      const bool is_known = refusals.outcome == StoreOutcome::Done;
-      const NodeStatus* const status = node.peers.status(sender);
-      FlushReply reply;
-      if (sender == node.self() || (status != nullptr && status->offers_flush)) {
-        reply.databases = std::exchange(refusals.databases, {});
-      }
-      reply.refusals = std::move(refusals);
-      respond(is_known ? &reply : nullptr);
-    } else if (!refusals.any.empty()) {
-      respond(nullptr);  // A coordinator of an earlier release does not ask first.
-    } else {
-      node.state.flush(epoch, sender, [finish = std::move(respond)](bool is_done) mutable {
-        FlushReply reply{.is_done = is_done};
-        finish(&reply);
-      });
-    }
-  };
-  if (node.state.is_unknown() || node.state.is_closed()) {
-    proceed({});
-  } else {
-    node.store.check_wipe(std::move(proceed));
-  }
 }
 
 }  // namespace kvferry::convergence

@@ -13,29 +13,27 @@ namespace kvferry::convergence {
 
 /// The defaults are those of a FLUSHALL on the default ring.
 struct FlushFacts {
-  bool spares_databases = false;        // It is FLUSHDB, and another database may have keys.
-  bool spares_empty_databases = false;  // It is FLUSHDB, and the other databases must stay empty.
-  bool has_one_datacenter = true;
-  bool has_range_of_caches = false;  // All stores of some range are `memory` or memcached.
+  bool spares_databases = false;      // It is FLUSHDB. Only then do the next three matter.
+  bool are_others_empty = false;      // All members have reported that no other database has keys.
+  bool has_unversioned_keys = false;  // No stamp can decide whether such a key is older.
+  bool can_apply_stamp = true;        // All members know protocol 6, and enough of them are ready.
+  bool has_range_of_caches = false;   // All stores of some range are `memory` or memcached.
   bool has_one_log = true;  // One log orders all keys, and its leader can answer this node.
   bool has_earlier_release = false;  // A member lacks protocol 5.
 };
 
 enum class FlushWay : std::uint8_t {
-  Log,    // The log commits the flush, and then all members enter an epoch. They must all be up.
-  Epoch,  // All members enter an epoch at once. They must all be up.
+  Log,    // The log commits it. The members then enter an epoch, or erase the one database.
+  Epoch,  // A majority enters an epoch at once, and the others follow.
   Walk,   // The coordinator deletes the keys page by page, which is not atomic.
 };
 
 constexpr FlushWay choose_flush_way(const FlushFacts& facts) noexcept {
-  if (facts.spares_databases) {
-    return FlushWay::Walk;
-  }
-  if (facts.has_range_of_caches) {
+  if (facts.has_range_of_caches && (!facts.spares_databases || facts.are_others_empty)) {
     return FlushWay::Epoch;  // A late erase only causes misses there.
   }
-  if (facts.spares_empty_databases && !facts.has_one_datacenter) {
-    return FlushWay::Walk;  // No log orders the overwrites of other datacenters.
+  if (facts.spares_databases && (facts.has_unversioned_keys || !facts.can_apply_stamp)) {
+    return FlushWay::Walk;
   }
   return facts.has_one_log && !facts.has_earlier_release ? FlushWay::Log : FlushWay::Walk;
 }

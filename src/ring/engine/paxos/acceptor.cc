@@ -55,7 +55,8 @@ Vote Acceptor::vote(std::span<const std::string> keys, Admission admission,
 /// The bound covers every promise that this replica has made for the key. The floor stands in for
 /// the promises that it has forgotten, and the horizon for the tombstones that it has purged.
 Stamp Acceptor::bound(const std::string& key, const Version& version) const {
-  Stamp bound = std::max(version.stamp, node_.state.floor());
+  const Stamp flushed{.time = node_.known_flushes.time_of(database_of(key))};
+  Stamp bound = std::max({version.stamp, node_.state.floor(), flushed});
   if (node_.settings.has(Safeguard::Horizon)) {
     bound = std::max(bound, node_.state.get().horizon);
   }

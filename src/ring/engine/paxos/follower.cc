@@ -27,7 +27,7 @@ class PaxosFollower::PutOperation final : public LockedOperation {
   /// A stamp that is known to be the key's highest saves a round trip to the store.
   void on_locked(Detail detail) override {
     if (is_current() && node_.records.is_below(request_.key, request_.stamp) &&
-        replica_.is_above_horizon(request_.stamp)) {
+        replica_.may_apply(request_.key, request_.stamp)) {
       write();
     } else {
       inspect(detail);
@@ -37,7 +37,7 @@ class PaxosFollower::PutOperation final : public LockedOperation {
   void proceed() override {
     const Version version{.stamp = request_.stamp};
     reply_.previous = states_.front().version;
-    if (version <= reply_.previous || !replica_.is_above_horizon(request_.stamp)) {
+    if (version <= reply_.previous || !replica_.may_apply(request_.key, request_.stamp)) {
       reply_.is_stored = version <= reply_.previous;
       node_.counters.conflicts += version < reply_.previous ? 1U : 0U;
       finish(vote(!node_.settings.has(Safeguard::VoteBound)));
@@ -213,7 +213,7 @@ class PaxosFollower::AcceptOperation final : public LockedOperation {
  private:
   void proceed() override {
     const Stamp& ballot = request_.version.stamp;
-    const bool is_wanted = !is_stored() && replica_.is_above_horizon(ballot);
+    const bool is_wanted = !is_stored() && replica_.may_apply(keys_.front(), ballot);
     const auto is_from_rival = [&](const KeyState& state) { return state.version.stamp > ballot; };
     node_.counters.conflicts += std::ranges::any_of(states_, is_from_rival) ? 1U : 0U;
     if (is_wanted && can_replay()) {

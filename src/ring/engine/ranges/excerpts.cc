@@ -65,7 +65,7 @@ std::optional<log::ShortAppend> Excerpts::shorten(const log::Append& append, Nod
     }
     rest.append(entry.effects, at);
     entries.push_back({entry.position, entry.time, entry.submission, entry.needs_other_datacenters,
-                       std::move(rest), entry.replies, entry.is_flush});
+                       std::move(rest), entry.replies, entry.is_flush, entry.flush_scope});
   }
   return shortened;
 }

@@ -51,7 +51,8 @@ bool has_sound_content(const log::Submission& submission) {
     return !submission.is_read && !submission.is_compound && !submission.has_watched_keys;
   }
   const std::optional<RequestTraits> traits = examine(submission.requests);
-  return traits && (traits->is_read || !submission.is_read) &&
+  return traits && submission.flush_scope == log::kAllDatabases &&
+         (traits->is_read || !submission.is_read) &&
          traits->is_compound == submission.is_compound &&
          traits->has_watched_keys == submission.has_watched_keys;
 }

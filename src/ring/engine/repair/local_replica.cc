@@ -29,6 +29,10 @@ bool LocalReplica::is_above_horizon(const Stamp& stamp) const {
   return stamp > horizon || horizon.is_zero() || !node_.settings.has(Safeguard::Horizon);
 }
 
+bool LocalReplica::may_apply(const std::string& key, const Stamp& stamp) const {
+  return is_above_horizon(stamp) && !node_.known_flushes.covers(key, stamp);
+}
+
 void LocalReplica::mark_suspect(std::span<const std::string> keys) {
   suspects_.insert(keys.begin(), keys.end());
 }
@@ -89,7 +93,8 @@ void LocalReplica::after_install(const std::string& key, const Version& before,
 void LocalReplica::install(const std::string& key, const Version& before, const Item& item,
                            Store::Done<StoreOutcome> done) {
   before_install(key, item);
-  node_.store.install(key, item,
+  const Item tombstone{.version = item.version};
+  node_.store.install(key, node_.known_flushes.covers(key, item.version.stamp) ? tombstone : item,
                       [this, key, before, after = item.version,
                        done = std::move(done)](StoreOutcome outcome) mutable {
                         after_install(key, before, after, outcome);
@@ -110,6 +115,9 @@ void LocalReplica::install_wave(std::vector<KeyedItem> items, std::span<const Ve
     // A write since the key's inspection would otherwise be overwritten by an older value.
     KVF_DCHECK(!locks_.is_free(items[i].key));
     before_install(items[i].key, items[i].item);
+    if (node_.known_flushes.covers(items[i].key, items[i].item.version.stamp)) {
+      items[i].item = {.version = items[i].item.version};  // The source has yet to erase it.
+    }
     changes.push_back({items[i].key, before[i], items[i].item.version});
   }
   done.on_key = [this, changes = std::move(changes), on_key = std::move(done.on_key)](
@@ -184,6 +192,10 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
   }
   const auto finish = [this, purging](StoreOutcome outcome) {
     for (const Record& record : purging->records) {
+      if (outcome == StoreOutcome::Done &&
+          node_.known_flushes.covers(record.key, record.version.stamp)) {
+        continue;  // The index would count it twice.
+      }
       node_.records.note(record.key, {}, record.version);  // That undoes the early note below.
       if (outcome == StoreOutcome::Done) {
         note_change(record.key, record.version, {});

@@ -37,6 +37,8 @@ class LocalReplica {
   bool is_complete(const std::string& key) const;
   /// Whether a write with this stamp is recent enough to be applied at all.
   bool is_above_horizon(const Stamp& stamp) const;
+  /// The same, and no flush of the key's database has overtaken the write.
+  bool may_apply(const std::string& key, const Stamp& stamp) const;
   /// A suspect key's content may differ from what its version stands for, because a command had
   /// another effect here than at the leader. The replica neither votes for it nor serves it.
   bool is_suspect(const std::string& key) const { return suspects_.contains(key); }

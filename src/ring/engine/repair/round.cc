@@ -170,6 +170,11 @@ class Round : public std::enable_shared_from_this<Round> {
   }
 
   void pull_difference(ListReply& theirs, std::vector<Record>& own, StepDone done) {
+    for (std::vector<Record>* const records : {&theirs.records, &own}) {
+      std::erase_if(*records, [this](const Record& record) {
+        return node_.applied_flushes.covers(record.key, record.version.stamp);
+      });
+    }
     std::ranges::sort(own, {}, &Record::key);
     std::vector<bool> is_matched(own.size());
     std::vector<Record> wanted;

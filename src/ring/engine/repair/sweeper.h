@@ -77,6 +77,7 @@ class Sweeper {
   /// Sweeps the blocks from `step` on, counted from `first_block_`.
   void sweep_from(std::size_t step);
   Block& block_of(const std::string& key);
+  void drop_flushed(std::uint32_t first, std::vector<Record>& records, StepDone done);
   void examine(std::vector<Record> records, StepDone done);
   void propose(const Range& range, Purge purge, StepDone done);
   void on_confirmed(const Range& range, std::vector<Record> tombstones);

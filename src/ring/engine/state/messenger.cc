@@ -32,12 +32,27 @@ base::Millis Messenger::timeout_of(NodeId peer, MessageType type) const {
   return type == MessageType::Status ? std::max(timeout, settings.status_interval) : timeout;
 }
 
-void Messenger::begin_message(std::string& bytes) const {
+/// A replica that has missed the flush of a database has the same versions as the others, but still
+/// has the values. It must not conclude that it is up to date, so the messages that compare
+/// replicas pass only between nodes that have applied the same flushes.
+Stamp Messenger::epoch_for(NodeId peer, MessageType type) const {
+  using enum MessageType;
+  Stamp epoch = state_.epoch();
+  const bool compares =
+      type == Read || type == Prepare || type == Digests || type == Inspect || type == Survey;
+  if (compares && peers_.offers_flush_stamps(peer) &&
+      node_.settings.has(Safeguard::EqualFlushStamps)) {
+    epoch.time ^= node_.applied_flushes.hash();
+  }
+  return epoch;
+}
+
+void Messenger::begin_message(std::string& bytes, NodeId peer, MessageType type) const {
   if (bytes.capacity() > kMessageBytesKept) {
     std::string().swap(bytes);
   }
   bytes.clear();
-  Encoder(bytes).put(Envelope{.sender = self_, .epoch = state_.epoch()});
+  Encoder(bytes).put(Envelope{.sender = self_, .epoch = epoch_for(peer, type)});
 }
 
 void Messenger::transmit(NodeId peer, MessageType type, std::string_view payload,
@@ -93,7 +108,7 @@ bool Messenger::accepts_epoch(MessageType type, const Envelope& envelope) {
   if (type == MessageType::Flush) {
     node_.clock.observe(envelope.epoch);
   }
-  if (envelope.epoch == state_.epoch() || type == MessageType::Status ||
+  if (envelope.epoch == epoch_for(envelope.sender, type) || type == MessageType::Status ||
       type == MessageType::Flush) {
     return true;
   }
@@ -166,10 +181,12 @@ void Messenger::dispatch(NodeId sender, std::string_view body, Responder respond
     respond({});
     return;
   }
-  handler_.serve(sender, std::move(request),
-                 [this, respond = std::move(respond)](typename Request::Reply* reply) mutable {
-                   respond(reply == nullptr ? std::string_view() : compose(reply_bytes_, *reply));
-                 });
+  handler_.serve(
+      sender, std::move(request),
+      [this, sender, respond = std::move(respond)](typename Request::Reply* reply) mutable {
+        respond(reply == nullptr ? std::string_view()
+                                 : compose(reply_bytes_, sender, Request::kType, *reply));
+      });
 }
 
 void Messenger::on_request(MessageType type, std::string_view payload, Responder respond) {

@@ -54,7 +54,7 @@ class Messenger {
     } else if (!may_send(peer, Request::kType)) {
       deliver<OnReply, Reply>(on_reply, nullptr, false);
     } else {
-      transmit(peer, Request::kType, compose(request_bytes_, request),
+      transmit(peer, Request::kType, compose(request_bytes_, peer, Request::kType, request),
                [this, peer,
                 on_reply = std::move(on_reply)](std::optional<std::string_view> payload) mutable {
                  note_end(peer, Request::kType, payload.has_value());
@@ -87,8 +87,9 @@ class Messenger {
   }
 
   template <typename Message>
-  std::string_view compose(std::string& bytes, const Message& message) {
-    begin_message(bytes);
+  std::string_view compose(std::string& bytes, NodeId peer, MessageType type,
+                           const Message& message) {
+    begin_message(bytes, peer, type);
     Encoder(bytes).put(message);
     return bytes;
   }
@@ -111,7 +112,8 @@ class Messenger {
   std::string compose_hello(const members::Hello& hello) const;
   std::optional<members::Hello> take_hello(std::string_view body);
   bool may_send(NodeId peer, MessageType type) const;
-  void begin_message(std::string& bytes) const;
+  Stamp epoch_for(NodeId peer, MessageType type) const;
+  void begin_message(std::string& bytes, NodeId peer, MessageType type) const;
   void transmit(NodeId peer, MessageType type, std::string_view payload,
                 Network::ReplyHandler on_reply);
   void note_end(NodeId peer, MessageType type, bool has_replied);

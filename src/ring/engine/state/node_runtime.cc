@@ -81,6 +81,13 @@ void NodeRuntime::announce() {
   });
 }
 
+void NodeRuntime::learn_flush(const FlushStamp& stamp) {
+  if (known_flushes.raise(stamp)) {
+    clock.observe({.time = stamp.time});  // The flush must cover no later write of this node.
+    wake();
+  }
+}
+
 void NodeRuntime::pace(std::size_t bytes, base::Callback<void()> next) {
   constexpr double kMicrosPerSecond = 1e6;
   const base::SteadyTime now = environment.now();

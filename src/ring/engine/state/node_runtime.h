@@ -56,6 +56,8 @@ struct NodeRuntime {
   void wake_for_routine();
   /// Wakes the node, and sends the peers this node's status, because something in it has changed.
   void announce();
+  /// Takes note of a flush that a log has committed.
+  void learn_flush(const FlushStamp& stamp);
   /// Counts `bytes` toward `repair_rate`, and runs `next` as soon as that allows, possibly at once.
   void pace(std::size_t bytes, base::Callback<void()> next);
 
@@ -73,6 +75,10 @@ struct NodeRuntime {
   Roster roster;
   Grace grace{self()};
   SideLock side_lock;
+  /// The node stores no value that a known flush covers, and has none that an applied one covers.
+  /// repair/database_eraser.h turns the first kind into the second.
+  FlushStamps known_flushes;
+  FlushStamps applied_flushes;
 
  private:
   JobRunner& jobs_;

@@ -81,7 +81,7 @@ struct RequestBatch {
   std::vector<Unordered> unordered{};
   std::shared_ptr<Waiter> waiter{};  // Only an Attempt may have one.
   bool is_flush = false;  // As in log::Submission. It has no requests, and counts as one update.
-  std::string flush_condition{};  // It becomes the requests of that submission.
+  std::uint32_t flush_scope = 0;  // The same.
 
   std::size_t size() const noexcept { return std::size_t{reads} + overwrites + updates; }
   bool is_read() const noexcept { return reads == size(); }

@@ -158,6 +158,12 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
   });
 }
 
+bool Peers::offers_flush_stamps(NodeId id) const {
+  const Peer* const peer = find(id);
+  return node_.settings.protocol >= kFlushStampsProtocol &&
+         (id == node_.self() || (peer != nullptr && peer->offers_flush_stamps));
+}
+
 bool Peers::lacks_flush_protocol() const {
   return node_.settings.protocol < kFlushProtocol ||
          std::ranges::any_of(

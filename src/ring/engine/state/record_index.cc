@@ -107,20 +107,34 @@ bool RecordIndex::is_below(const std::string& key, const Stamp& stamp) const {
   return is_valid() && latest_.at(hash_bytes(key) % kStampGroups) < stamp.time;
 }
 
-void RecordIndex::note(std::string_view key, const Version& before, const Version& after) {
+std::uint64_t RecordIndex::latest() const {
+  return std::ranges::max(latest_);
+}
+
+/// The stores keep different records of a flushed database, so no digest may depend on those. Nor
+/// may their removal lower a count, which could then hide a segment. The next listing corrects it.
+Version RecordIndex::unless_flushed(std::string_view key, const Version& version) const {
+  return node_.known_flushes.covers(key, version.stamp) ? Version() : version;
+}
+
+void RecordIndex::note(std::string_view key, Version before, Version after) {
+  for (OpenListing& listing : listings_) {
+    if (std::ranges::binary_search(listing.segments,
+                                   segment_of(key, node_.settings.segment_bits))) {
+      listing.written.insert_or_assign(std::string(key), after);
+    }
+  }
+  const bool has_record = !after.is_zero();
+  before = unless_flushed(key, before);
+  after = unless_flushed(key, after);
   const std::uint64_t key_hash = hash_bytes(key);
   const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - node_.settings.segment_bits));
   toggle(segment, key, record_hash(key_hash, before) ^ record_hash(key_hash, after));
   raise_latest(key_hash, after);
-  const int added = static_cast<int>(before.is_zero()) - static_cast<int>(after.is_zero());
+  const int added = static_cast<int>(before.is_zero()) - static_cast<int>(!has_record);
   if (added != 0) {
     counts_[segment] += added;
     count_ += added;
-  }
-  for (OpenListing& listing : listings_) {
-    if (std::ranges::binary_search(listing.segments, segment)) {
-      listing.written.insert_or_assign(std::string(key), after);
-    }
   }
 }
 
@@ -185,7 +199,7 @@ void RecordIndex::finish_listing(const OpenListing& listing, std::vector<Record>
   for (const Record& record : records) {
     const std::uint64_t key_hash = hash_bytes(record.key);
     const auto segment = static_cast<std::uint32_t>(key_hash >> (64 - bits));
-    toggle(segment, record.key, record_hash(key_hash, record.version));
+    toggle(segment, record.key, record_hash(key_hash, unless_flushed(record.key, record.version)));
     raise_latest(key_hash, record.version);
     ++counts_[segment];
   }

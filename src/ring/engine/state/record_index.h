@@ -55,7 +55,7 @@ class RecordIndex {
   }
 
   /// Must be called from the callback of every store operation that has changed a record.
-  void note(std::string_view key, const Version& before, const Version& after);
+  void note(std::string_view key, Version before, Version after);
 
   /// Whether the key certainly has no record. The caller holds the key's lock.
   bool lacks(const std::string& key) const;
@@ -68,6 +68,8 @@ class RecordIndex {
   }
   /// The time of the highest such version.
   std::uint64_t latest_unordered() const noexcept { return latest_unordered_; }
+  /// A time that no version exceeds. REQUIRES: is_valid().
+  std::uint64_t latest() const;
 
   /// `done` never runs before this returns.
   void list(std::span<const std::uint16_t> segments, Listed done);
@@ -96,6 +98,7 @@ class RecordIndex {
     std::uint64_t hash = 0;
   };
 
+  Version unless_flushed(std::string_view key, const Version& version) const;
   void apply_toggles();
   void raise_latest(std::uint64_t key_hash, const Version& version);
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);

@@ -1,6 +1,6 @@
 // SideLock: keeps the logs from changing the store while an operation works on locked keys.
 // The logs take no locks on keys. Any number of operations of one side may be inside together, and
-// the sides take turns in the order in which they asked.
+// the sides take turns in the order in which they asked. The flush of a database excludes both.
 //
 // Threads: one.
 #pragma once
@@ -17,7 +17,7 @@ namespace kvferry::convergence {
 
 class SideLock {
  public:
-  enum class Side : std::uint8_t { Keys, Logs };
+  enum class Side : std::uint8_t { Keys, Logs, Flush };
 
   /// Runs `run` inside, possibly before this returns. The caller must leave() exactly once, and
   /// must not wait for another node meanwhile.

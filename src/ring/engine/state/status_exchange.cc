@@ -35,6 +35,16 @@ void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compa
            {{"node", node.name(sender)}});
 }
 
+/// Only a new status counts, because the peer's store may have been put back since an earlier one.
+void learn_flushes(NodeContext& node, const NodeStatus& peer) {
+  if (peer.flushes && peer.is_store_ready && node.state.is_ready() &&
+      peer.state.epoch == node.state.epoch()) {
+    for (const FlushStamp& stamp : *peer.flushes) {
+      node.learn_flush(stamp);
+    }
+  }
+}
+
 }  // namespace
 
 StatusExchange::StatusExchange(NodeContext& node, Phases& phases, StatusObserver& observer)
@@ -313,6 +323,9 @@ Status StatusExchange::compose(NodeId receiver) {
   }
   status.offers_tail = node_.settings.protocol >= kTailProtocol;
   status.offers_flush = node_.settings.protocol >= kFlushProtocol;
+  if (node_.settings.protocol >= kFlushStampsProtocol) {
+    status.flushes.emplace(node_.applied_flushes.all().begin(), node_.applied_flushes.all().end());
+  }
   if (status.offers_tail && peer != nullptr && peer->offers_tail) {
     status.tail.emplace().doubt = local.doubt();
   }
@@ -347,6 +360,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     on_peer_changed();
   }
   peer.offers_tail = status.offers_tail;
+  peer.offers_flush_stamps = status.flushes.has_value();
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);
@@ -390,6 +404,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   peer.compatibility = compatibility;
   check_own_incarnation();
   node_.state.review(sender, *peer.status);
+  learn_flushes(node_, *peer.status);
   if (node_.state.must_repeat_flush(*peer.status)) {
     node_.messenger.call(sender, Flush{.epoch = node_.state.epoch()}, [](const FlushReply*) {});
   }

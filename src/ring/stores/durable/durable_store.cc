@@ -15,6 +15,7 @@
 #include "ring/stores/durable/disk_log.h"
 #include "ring/stores/durable/disk_state.h"
 #include "ring/stores/durable/disk_waves.h"
+#include "ring/stores/durable/record_format.h"
 #include "ring/stores/durable/replica_jobs.h"
 #include "ring/stores/server_store.h"
 #include "ring/stores/strings/script_terms.h"
@@ -198,7 +199,8 @@ class DurableStore final : public ServerStore {
       const durable::Figures figures = database_->figures();
       const bool can_clear = figures.is_writable || figures.is_full;
       FlushRefusals refusals{.outcome = found.outcome,
-                             .any = can_clear ? "" : error_reply(kDurableWriteRefusal)};
+                             .any = can_clear ? "" : error_reply(kDurableWriteRefusal),
+                             .is_failing = true};
       for (std::uint32_t number = 1; number < figures.databases.size(); ++number) {
         if (figures.databases[number].items != 0) {
           refusals.databases.push_back(number);
@@ -211,6 +213,17 @@ class DurableStore final : public ServerStore {
     state_ = state;
     ++wipes_;
     store_state(true, std::move(done));
+  }
+
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) override {
+    refresh_state();
+    submit(OnRefusal::Reject, std::move(done),
+           [database, bytes = std::string(stamps)](DiskReplica& disk) {
+             disk.transaction().clear_items(database);
+             disk.transaction().put_record(hard_state_record_key(kFlushStampsSlot), bytes);
+             disk.known_records().forget();
+             return StoreOutcome::Done;
+           });
   }
 
   void begin_refill(bool is_damaged) override {

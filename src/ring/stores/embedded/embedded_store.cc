@@ -158,23 +158,38 @@ class EmbeddedTableStore final : public TableStore {
     });
   }
   void wipe(std::string_view state, Done<StoreOutcome> done) override {
-    ++wipes_outstanding_;
     std::string command;
     append_command(command, {"FLUSHALL"});
+    send_flush(command, std::move(done), [this, saved = std::string(state)]() mutable {
+      on_emptied();
+      on_saved(std::move(saved));
+    });
+  }
+
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) override {
+    std::string command;
+    EmbeddedChannel::append_database(command, database);
+    append_command(command, {"FLUSHDB"});
+    send_flush(command, std::move(done), [this, bytes = std::string(stamps)] {
+      set_hard_state({.slot = kFlushStampsSlot, .hard_state = bytes});
+    });
+  }
+
+ private:
+  /// Sends a flush that check() must not take for a client's.
+  void send_flush(std::string_view command, Done<StoreOutcome> done,
+                  base::Callback<void()> on_flushed) {
+    ++wipes_outstanding_;
     send_in_order(
         command, 1,
-        [this, saved = std::string(state), finish = std::move(done)](Replies replies) mutable {
-          on_emptied();
+        [this, then = std::move(on_flushed), finish = std::move(done)](Replies replies) mutable {
           --wipes_outstanding_;
           flush_mark_ = measure_().flush_mark;
-          if (!replies.is_lost) {
-            on_saved(std::move(saved));
-          }
+          replies.is_lost ? on_emptied() : then();
           finish(replies.is_lost ? StoreOutcome::Failed : StoreOutcome::Done);
         });
   }
 
- private:
   StoreChannel& channel() noexcept override { return channel_; }
   Items* direct_items(std::size_t finished_groups) override {
     if (!items_ || channel_.group_count() != finished_groups) {

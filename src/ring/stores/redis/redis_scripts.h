@@ -69,8 +69,9 @@ inline constexpr std::string_view kUnsettledKey = "kvf:unsettled";
 inline constexpr std::string_view kSavesKey = "kvf:saves";
 
 /// Writes the state key. The arguments are the mode, both databases, the new value, and any further
-/// databases to wipe. Mode "save" returns 0 if the key has vanished. Mode "drop" removes the
-/// records without FLUSHDB, which would look like a flush to any other node that uses this server.
+/// databases to wipe. Mode "clear" takes a slot, its content and perhaps a database to flush
+/// instead. It and mode "save" return 0 if the key has vanished. Mode "drop" removes the records
+/// without FLUSHDB, which would look like a flush to any other node that uses this server.
 inline constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
   redis.call('SELECT', ARGV[2])
   redis.call('FLUSHDB', 'ASYNC')
@@ -81,9 +82,16 @@ inline constexpr std::string_view kStateScript = R"(if ARGV[1] == 'wipe' then
   redis.call('SELECT', ARGV[3])
   redis.call('FLUSHDB', 'ASYNC')
 end
+if ARGV[1] == 'clear' and ARGV[7] then
+  redis.call('SELECT', ARGV[7])
+  redis.call('FLUSHDB', 'ASYNC')
+end
 redis.call('SELECT', ARGV[3])
-if redis.call('DEL', 'kvf:state') == 0 and ARGV[1] == 'save' then
+if redis.call('DEL', 'kvf:state') == 0 and (ARGV[1] == 'save' or ARGV[1] == 'clear') then
   return 0
+end
+if ARGV[1] == 'clear' then
+  redis.call('HSET', 'kvf:marks', ARGV[5], ARGV[6])
 end
 if ARGV[1] == 'drop' then
   redis.call('UNLINK', 'kvf:marks', 'kvf:saves')

@@ -220,6 +220,16 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     link_.recent.clear();
     identity_.wipe(state, std::move(done));
   }
+  void clear(std::uint32_t database, std::string_view stamps, Done<StoreOutcome> done) override {
+    if (!link_.write_ban.empty()) {
+      reject(StoreOutcome::Rejected, std::move(done));
+      return;
+    }
+    flush();
+    link_.recent.clear();
+    identity_.clear(database, stamps, std::move(done));
+  }
+
   void begin_refill(bool /*is_damaged*/) override { identity_.drop_records_at_opening(); }
 
  private:

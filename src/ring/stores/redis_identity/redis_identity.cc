@@ -426,6 +426,12 @@ void RedisIdentity::resume_writes() {
   }
 }
 
+void RedisIdentity::clear(std::uint32_t database, std::string_view stamps,
+                          Store::Done<StoreOutcome> done) {
+  gauge_.on_wiped();
+  state_key_.clear(database, stamps, std::move(done));
+}
+
 void RedisIdentity::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
   gauge_.on_wiped();
   state_key_.wipe(state, std::move(done));

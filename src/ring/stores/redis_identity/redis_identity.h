@@ -43,8 +43,9 @@ class RedisIdentity {
   void check();
   /// Closes the store if `info`, a reply to INFO commandstats, shows a flush behind the ring.
   void check_flushes(std::string_view info);
-  /// As RedisStateKey::wipe().
+  /// These two work like those of RedisStateKey.
   void wipe(std::string_view state, Store::Done<StoreOutcome> done);
+  void clear(std::uint32_t database, std::string_view stamps, Store::Done<StoreOutcome> done);
 
   void drop_records_at_opening() noexcept { must_drop_records_ = true; }
   RedisStateKey& state_key() noexcept { return state_key_; }

@@ -18,21 +18,22 @@ std::string forbidden_flush_error(std::string_view command) {
 }  // namespace
 
 void RedisStateKey::on_opened(const RedisState& found, std::string value) {
-  run_id_ = found.run_id;
-  flushes_ = found.flushes;
+  latest_ = found;
   confirmed_value_ = std::move(value);
   refused_state_.reset();
 }
 
 void RedisStateKey::save_refused_state() {
   if (const std::optional<std::string> state = std::exchange(refused_state_, {})) {
-    store("save", *state, [](StoreOutcome /*outcome*/) {});
+    take(*state);
+    store("save", [](StoreOutcome /*outcome*/) {});
   }
 }
 
 void RedisStateKey::save(std::string_view state, Store::Done<StoreOutcome> done) {
   if (link_.write_ban.empty()) {
-    store("save", state, std::move(done));
+    take(state);
+    store("save", std::move(done));
     return;
   }
   refused_state_ = state;
@@ -56,8 +57,9 @@ void RedisStateKey::check_wipe(Store::Done<FlushRefusals> done) {
     FlushRefusals refusals{
         .outcome = StoreOutcome::Done,
         .any = std::string(is_write_ban(probe) ? probe : std::string_view(link_.write_ban)),
-        .databases = {link_.databases.upper_bound(0), link_.databases.end()}};
-    if (denied.starts_with("FLUSHDB")) {
+        .databases = {link_.databases.upper_bound(0), link_.databases.end()},
+        .is_failing = !denied.starts_with("FLUSHDB")};
+    if (!refusals.is_failing) {
       refusals.any = forbidden_flush_error("FLUSHDB");
     }
     if (denied.ends_with("FLUSHALL")) {
@@ -69,25 +71,44 @@ void RedisStateKey::check_wipe(Store::Done<FlushRefusals> done) {
 
 void RedisStateKey::wipe(std::string_view state, Store::Done<StoreOutcome> done) {
   ++link_.wipes;
-  flushes_ += link_.databases.size() + 1;
-  store("wipe", state, std::move(done));
-  link_.databases = {0};
+  latest_.flushes += link_.databases.size() + 1;
+  std::vector<std::string> others;
+  for (const std::uint32_t database : std::exchange(link_.databases, {0})) {
+    if (database != 0) {
+      others.push_back(std::to_string(link_.server_database(database)));
+    }
+  }
+  take(state);
+  store("wipe", std::move(done), others);
 }
 
-void RedisStateKey::store(std::string_view mode, std::string_view state,
+void RedisStateKey::clear(std::uint32_t database, std::string_view stamps,
                           Store::Done<StoreOutcome> done) {
-  std::string value = wrap_state(RedisState{.run_id = run_id_,
-                                            .flushes = flushes_,
-                                            .data_db = link_.data_db,
-                                            .is_intact = true,
-                                            .state = std::string(state)});
-  link_.session.send(command(mode, value));
+  std::vector<std::string> words = {std::to_string(kFlushStampsSlot), std::string(stamps)};
+  if (link_.can_hold(database)) {
+    ++link_.wipes;
+    ++latest_.flushes;
+    words.push_back(std::to_string(link_.server_database(database)));
+  }
+  link_.slots.insert(kFlushStampsSlot);
+  store("clear", std::move(done), words);
+}
+
+void RedisStateKey::take(std::string_view state) {
+  latest_.is_intact = true;
+  latest_.state = state;
+}
+
+void RedisStateKey::store(std::string_view mode, Store::Done<StoreOutcome> done,
+                          std::span<const std::string> more) {
+  std::string value = wrap_state(latest_);
+  link_.session.send(command(mode, value, more));
   link_.session.expect(
       1, {},
-      [this, is_wipe = mode == "wipe", written = std::move(value), given = std::string(state),
-       finish = std::move(done)](Replies replies) mutable {
+      [this, is_wipe = mode == "wipe", is_flush = mode != "save", written = std::move(value),
+       given = latest_.state, finish = std::move(done)](Replies replies) mutable {
         const std::string_view reply = replies.is_lost ? "" : replies.all.front();
-        if (is_wipe && is_redis_error(reply)) {
+        if (is_flush && is_redis_error(reply)) {
           link_.session.close("the ring was flushed, but the server answered " +
                               quote_reply(reply) + "; to discard its keys too, allow FLUSHDB");
         } else if (is_write_ban(reply)) {
@@ -102,8 +123,8 @@ void RedisStateKey::store(std::string_view mode, std::string_view state,
               "the server has lost the key kvf:state; flush only through the ring, and avoid the "
               "allkeys-* eviction policies");
         }
-        if (is_wipe && !link_.session.is_open()) {
-          run_id_.clear();
+        if (is_flush && !link_.session.is_open()) {
+          latest_.run_id.clear();
         }
         if (is_wipe) {
           link_.slots.clear();
@@ -113,19 +134,13 @@ void RedisStateKey::store(std::string_view mode, std::string_view state,
       });
 }
 
-std::string RedisStateKey::command(std::string_view mode, std::string_view value) const {
-  const std::initializer_list<std::string_view> words = {
+std::string RedisStateKey::command(std::string_view mode, std::string_view value,
+                                   std::span<const std::string> more) const {
+  std::vector<std::string_view> words = {
       "EVAL", kStateScript, "0", mode, link_.data_db_text, link_.version_db_text, value};
+  words.insert(words.end(), more.begin(), more.end());
   std::string out;
-  append_array_header(out, words.size() + link_.databases.size() - 1);
-  for (const std::string_view word : words) {
-    append_bulk(out, word);
-  }
-  for (const std::uint32_t database : link_.databases) {
-    if (database != 0) {
-      append_bulk(out, Decimal(link_.server_database(database)).text());
-    }
-  }
+  resp::append_request(words, out);
   return out;
 }
 

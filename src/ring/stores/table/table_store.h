@@ -72,6 +72,7 @@ class TableStore : public ServerStore {
   /// The store has lost its items.
   void on_emptied() noexcept;
   void on_saved(std::string state) noexcept;
+  void set_hard_state(const LogWork& work);
 
  private:
   class Pipeline;
@@ -137,7 +138,6 @@ class TableStore : public ServerStore {
   }
   /// The log's operations reserve nothing, so those of several ranges can together exceed the cap.
   std::uint64_t table_room_bytes() const noexcept;
-  void set_hard_state(const LogWork& work);
   LogApplied on_applied(const LogWork& work, Replies replies);
 
   const StoreContext& context_;

@@ -49,13 +49,22 @@ TEST(HardState, ReadsAndWritesTheFixtureWithAFlush) {
                            std::ios::binary);
   std::ostringstream bytes;
   bytes << file.rdbuf();
-  EXPECT_EQ(
-      encode(HardState{.standing = Standing::Current, .term = 7, .time = 99, .flush_time = 99}),
-      bytes.str());
+  EXPECT_EQ(encode(HardState{.standing = Standing::Current, .term = 7, .time = 99, .flush = {99}}),
+            bytes.str());
   HardState read;
   ASSERT_TRUE(decode(bytes.str(), read) && read.is_well_formed());
   EXPECT_EQ(read.term, 7U);
-  EXPECT_EQ(read.flush_time, 99U);
+  EXPECT_EQ(read.flush.time, 99U);
+}
+
+TEST(HardState, ReadsAndWritesTheFixtureWithTheFlushOfADatabase) {
+  std::ifstream file(test::tests_folder() + "/data/convergence/log_marks_with_flushdb.bin",
+                     std::ios::binary);
+  const std::string bytes(std::istreambuf_iterator<char>(file), {});
+  HardState read;
+  ASSERT_TRUE(decode(bytes, read) && read.is_well_formed());
+  EXPECT_EQ(read.flush, (PendingFlush{99, flush_scope_of(3)}));
+  EXPECT_EQ(encode(read), bytes);
 }
 
 }  // namespace

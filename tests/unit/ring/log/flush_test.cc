@@ -28,7 +28,7 @@ TEST(LogFlush, IsDecidedOnlyOnceAMajorityHasItsEntry) {
   rig.campaign(1);
   rig.drops = rig::is_append;
   submit_flush(rig, 1, 1);
-  EXPECT_EQ(rig.node(1).stored.flush_time, kFlushTime);
+  EXPECT_EQ(rig.node(1).stored.flush.time, kFlushTime);
   EXPECT_FALSE(rig.replica(1).has_decided_flush());
   EXPECT_EQ(rig.replies(1), Texts{});
 
@@ -36,7 +36,7 @@ TEST(LogFlush, IsDecidedOnlyOnceAMajorityHasItsEntry) {
   rig.run(300);
   EXPECT_TRUE(rig.replica(1).has_decided_flush());
   EXPECT_EQ(rig.replies(1), Texts{reply_with(kFlushTime)});
-  EXPECT_EQ(rig.node(2).stored.flush_time, kFlushTime);
+  EXPECT_EQ(rig.node(2).stored.flush.time, kFlushTime);
 }
 
 TEST(LogFlush, NoLeaderRunsARequestAfterItsEntry) {
@@ -60,7 +60,7 @@ TEST(LogFlush, ThatArrivesAfterAnotherWriteGetsNoEntryAndMayAskAgain) {
   rig.submit(1, 1, "SET");
   rig.submit(1, 2, "", {.after = seen, .is_flush = true});
   EXPECT_EQ(rig.replies(1), (Texts{"SET", reply_with(0)}));
-  EXPECT_EQ(rig.node(1).stored.flush_time, 0U);
+  EXPECT_EQ(rig.node(1).stored.flush.time, 0U);
 
   rig.submit(1, 3, "LATER");
   submit_flush(rig, 1, 4);
@@ -90,6 +90,21 @@ TEST(LogFlush, ThatDoesNotAskAgainHoldsRequestsOnlyBriefly) {
   EXPECT_EQ(rig.replies(1), (Texts{reply_with(0), "SET"}));
 }
 
+TEST(LogFlush, SeveralThatDoNotAskAgainHoldRequestsOnlyOnce) {
+  Rig rig;
+  rig.campaign(1);
+  rig.drops = rig::is_append;
+  rig.submit(1, 1, "",
+             {.after = rig.replica(1).news().position, .is_flush = true, .flush_scope = 1});
+  for (std::uint64_t number = 2; number < 8; number += 2) {
+    rig.submit(1, number, "", {.is_flush = true});
+    rig.submit(1, number + 1, "SET");
+  }
+  rig.drops = {};
+  rig.run(300 + static_cast<int>(Tuning().election_timeout.count()));
+  EXPECT_EQ(rig.node(1).executed, Texts(3, "SET"));
+}
+
 TEST(LogFlush, IsRolledBackIfTheOthersHaveGoneOnWithoutIt) {
   Rig rig;
   rig.campaign(1);
@@ -99,7 +114,7 @@ TEST(LogFlush, IsRolledBackIfTheOthersHaveGoneOnWithoutIt) {
   rig.drops = {};
   rig.run(300);
   EXPECT_TRUE(rig.node(1).is_copying);
-  EXPECT_EQ(rig.node(1).stored.flush_time, 0U);
+  EXPECT_EQ(rig.node(1).stored.flush.time, 0U);
 }
 
 TEST(LogFlush, ReachesAFollowerThatCopiesInsteadOfApplyingIt) {
@@ -112,7 +127,39 @@ TEST(LogFlush, ReachesAFollowerThatCopiesInsteadOfApplyingIt) {
   rig.drops = {};
   rig.run(300);
   EXPECT_TRUE(rig.node(3).is_copying);
-  EXPECT_EQ(rig.node(3).stored.flush_time, kFlushTime);
+  EXPECT_EQ(rig.node(3).stored.flush.time, kFlushTime);
+}
+
+void submit_flushdb(Rig& rig, NodeId leader, const Position& after) {
+  rig.submit(leader, 1, "", {.after = after, .is_flush = true, .flush_scope = flush_scope_of(3)});
+}
+
+TEST(LogFlush, OfOneDatabaseHoldsRequestsUntilItIsCommitted) {
+  Rig rig;
+  rig.campaign(1);
+  rig.drops = rig::is_append;
+  submit_flushdb(rig, 1, rig.replica(1).news().position);
+  rig.submit(1, 2, "SET");
+  EXPECT_EQ(rig.node(1).stored.flush, (PendingFlush{kFlushTime, flush_scope_of(3)}));
+  EXPECT_EQ(rig.node(1).executed, Texts{});
+
+  rig.drops = {};
+  rig.run(300);
+  EXPECT_EQ(rig.replies(1), (Texts{reply_with(kFlushTime), "SET"}));
+  EXPECT_EQ(rig.node(2).stored.flush, PendingFlush{});
+}
+
+TEST(LogFlush, OfOneDatabaseDoesNotRunAgainWhenItIsRetried) {
+  Rig rig;
+  rig.campaign(1);
+  const Position seen = rig.replica(1).news().position;
+  submit_flushdb(rig, 1, seen);
+  rig.isolate(1);
+  rig.campaign(2);
+  const Position elected = rig.replica(2).news().position;
+  submit_flushdb(rig, 2, seen);
+  EXPECT_EQ(rig.replies(2), Texts{reply_with(kFlushTime)});
+  EXPECT_EQ(rig.replica(2).news().position, elected);
 }
 
 }  // namespace

@@ -276,6 +276,42 @@ TEST_P(Contract, AWipeRemovesEarlierWritesAndKeepsLaterOnes) {
   EXPECT_TRUE(node.state_of("later").is_present());
 }
 
+TEST_P(Contract, ClearingADatabaseKeepsTheOthersTheLaterVersionsAndTheStoreIntact) {
+  StoreRig node(GetParam());
+  node.start();
+  node.save("state");
+  const auto clear = [&](auto done) { node.store->clear(3, "stamps", std::move(done)); };
+  if (!GetParam().is_redis) {
+    EXPECT_EQ(node.run<StoreOutcome>(clear), StoreOutcome::Rejected);
+    return;
+  }
+  const std::string large = key_name(3, "large");
+  const std::string deleted = key_name(3, "deleted");
+  for (const std::string& key : {key_name(0, "k"), key_name(3, "k"), large, deleted}) {
+    node.install(key, string_item(version(1), "x"));
+  }
+  EXPECT_EQ(node.run<StoreOutcome>(clear), kDone);
+  node.install(large, string_item(version(2), std::string(10'000, 'y')));
+  node.install(deleted, {.version = version(2)});
+
+  if (GetParam().is_durable) {
+    node.open_database();  // That turns the versions inside the items into records.
+    node.start();
+  } else {
+    node.store->suspend("standby");
+    node.store->suspend("");
+    ASSERT_TRUE(node.run_until([&] { return node.is_open; })) << node.reason;
+  }
+  EXPECT_TRUE(node.opening.is_intact);
+  EXPECT_EQ(node.opening.state, "state");
+  ASSERT_EQ(node.opening.hard_states.size(), 1U);
+  EXPECT_EQ(node.opening.hard_states.front().bytes, "stamps");
+  EXPECT_TRUE(node.state_of("k").is_present());
+  EXPECT_FALSE(node.state_of(key_name(3, "k")).is_present());
+  EXPECT_THAT(node.records_beside(large), testing::ElementsAre(Record{large, version(2)}));
+  EXPECT_EQ(node.state_of(deleted).version, version(2));
+}
+
 TEST_P(Contract, ASuspendedStoreFailsEverythingAndThenOpensWithAllThatItHad) {
   StoreRig node(GetParam());
   node.start();

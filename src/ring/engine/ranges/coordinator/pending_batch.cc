@@ -285,14 +285,14 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void submit(std::vector<Record> needs) {
-    log::Submission submission{
-        .is_read = batch_.is_read(),
-        .is_bulk = !is_dc_one(),
-        .home = range_->range->owners.front().id,
-        .needs = std::move(needs),
-        .requests = batch_.is_flush ? batch_.flush_condition : std::move(batch_.requests),
-        .is_compound = batch_.is_compound,
-        .is_flush = batch_.is_flush};
+    log::Submission submission{.is_read = batch_.is_read(),
+                               .is_bulk = !is_dc_one(),
+                               .home = range_->range->owners.front().id,
+                               .needs = std::move(needs),
+                               .requests = std::move(batch_.requests),
+                               .is_compound = batch_.is_compound,
+                               .is_flush = batch_.is_flush,
+                               .flush_scope = batch_.flush_scope};
     submission.has_watched_keys =
         batch_.is_compound &&
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
@@ -332,7 +332,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void finish(log::SubmissionResult ended) override {
-    batch_.requests = batch_.is_flush ? std::string() : std::move(ended.requests);
+    batch_.requests = std::move(ended.requests);
     if (!ended.store_error.empty()) {
       store_error_ = std::move(ended.store_error);
     }

@@ -388,7 +388,7 @@ void Founder::finish() {
                .voters = range_.voters,
                .heirs = std::move(plan_.heirs),
                .is_merged = plan_.is_merged},
-              is_forced_ ? log::History() : plan_.history, plan_.flush_time);
+              is_forced_ ? log::History() : plan_.history, plan_.flush);
   obstacle_.clear();
   rival_ = 0;
   chosen_ = 0;

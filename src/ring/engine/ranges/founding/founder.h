@@ -45,7 +45,7 @@ class Founder : public std::enable_shared_from_this<Founder> {
   /// Receives the configuration, the history and any pending flush of the new log, which this node
   /// must then join.
   using OnFounded = std::function<void(const LogRange&, const LogConfig&, const log::History&,
-                                       std::uint64_t flush_time)>;
+                                       log::PendingFlush flush)>;
 
   /// `range` is part of `layout`.
   Founder(NodeContext& node, const Collaborators& collaborators,

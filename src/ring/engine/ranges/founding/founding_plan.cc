@@ -52,7 +52,7 @@ class PiecePlanner {
           claims_[node] = {{stored.config.ballot, hard_state.position},
                            hard_state.standing,
                            hard_state.provenance.value_or(log::Provenance()).history,
-                           hard_state.flush_time};
+                           hard_state.flush};
           configs_[stored.config.ballot] = &stored.config;
         }
       }
@@ -82,7 +82,7 @@ class PiecePlanner {
     if (!is_exact(result_.founder) && settings_.has(Safeguard::FoundFromBest)) {
       plan.sources.push_back({.node = source->first, .places = piece_, .is_exact = true});
     }
-    plan.flush_time = std::max(plan.flush_time, source->second.flush_time);
+    plan.flush = std::max(plan.flush, source->second.flush);
     log::History history = source->second.history;
     history.cut(source->second.rank.first, source->second.rank.second);
     return history;
@@ -95,7 +95,7 @@ class PiecePlanner {
     Rank rank{};
     log::Standing standing = log::Standing::Lost;
     log::History history{};
-    std::uint64_t flush_time = 0;
+    log::PendingFlush flush{};
   };
 
   bool is_witness(NodeId node) const {

@@ -58,7 +58,7 @@ struct FoundingPlan {
   log::History history{};
   /// That of the data, as in log::HardState. A merge drops it, because a merge waits for every
   /// voter, so none has entered the flush's epoch.
-  std::uint64_t flush_time = 0;
+  log::PendingFlush flush{};
 };
 
 FoundingPlan plan_founding(const SurveyResult& result, const Settings& settings);

@@ -156,7 +156,7 @@ bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& pl
 /// promise, or an intact replica of an earlier log, cannot have forgotten a vote in this one. Nor
 /// can a newcomer whose store has lost nothing since it was added.
 void join_log(LogState& state, NodeId self, StoredReplica stored,
-              std::optional<log::History> history, bool is_newcomer, std::uint64_t flush_time) {
+              std::optional<log::History> history, bool is_newcomer, log::PendingFlush flush) {
   const LogConfig& config = stored.config;
   // The node has promised to take no part in a log with a lower ballot.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
@@ -169,7 +169,7 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   if (has_promised && std::ranges::count(config.heirs, self) != 0) {
     hard_state.standing = log::Standing::Current;
     // The earlier log may have committed its flush entry, so the new one must serve nothing either.
-    hard_state.flush_time = flush_time;
+    hard_state.flush = flush;
   } else if (has_promised || is_intact || is_newcomer) {
     hard_state.standing = log::Standing::Copying;
   } else if (std::ranges::count(config.voters, self) == 0) {
@@ -184,14 +184,14 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   state.replicas.push_back(std::move(stored));
 }
 
-std::uint64_t flush_time_at(const LogState& state, const PlaceSet& places) {
-  std::uint64_t time = 0;
+log::PendingFlush pending_flush_at(const LogState& state, const PlaceSet& places) {
+  log::PendingFlush flush;
   for (const StoredReplica& stored : state.replicas) {
     if (stored.places.overlaps(places)) {
-      time = std::max(time, parse_hard_state(stored.hard_state).flush_time);
+      flush = std::max(flush, parse_hard_state(stored.hard_state).flush);
     }
   }
-  return time;
+  return flush;
 }
 
 void mark_inexact(LogState& state, const PlaceSet& places, bool is_exact_copy) {

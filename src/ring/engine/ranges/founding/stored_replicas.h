@@ -42,12 +42,12 @@ void raise_promise(LogState& state, const PlaceSet& places, const Stamp& ballot)
 bool may_join(const LogState& state, const LogConfig& config, const PlaceSet& places);
 /// Replaces the stored replicas at `places`, whose replicas must have ended, by one of the new log.
 /// With the log's `history`, the new replica keeps the committed position of the earlier ones. An
-/// heir begins with `flush_time`.
+/// heir begins with `flush`.
 void join_log(LogState& state, NodeId self, StoredReplica stored,
               std::optional<log::History> history = std::nullopt, bool is_newcomer = false,
-              std::uint64_t flush_time = 0);
-/// Returns the log::HardState::flush_time of the stored replicas at `places`.
-std::uint64_t flush_time_at(const LogState& state, const PlaceSet& places);
+              log::PendingFlush flush = {});
+/// Returns the log::HardState::flush of the stored replicas at `places`.
+log::PendingFlush pending_flush_at(const LogState& state, const PlaceSet& places);
 
 /// Declares that the data at `places`, whose replicas must have ended, is about to change.
 /// An exact copy keeps a remembered position, because the data has that position's committed

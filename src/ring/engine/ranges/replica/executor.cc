@@ -143,7 +143,9 @@ bool Executor::has_changed(std::string_view watched) const {
                   absent_.has_stayed_absent(key.name, key.version, state.version);
     const bool expires =
         state.expiry >= 0 && state.expiry <= node_.clock.unix_ms() + kWatchExpiryMargin.count();
-    is_changed = is_changed || !has_version || expires || state.is_present() != key.is_present;
+    const bool is_flushed = node_.known_flushes.covers(key.name, {.time = key.time});
+    is_changed =
+        is_changed || !has_version || expires || is_flushed || state.is_present() != key.is_present;
   });
   return is_changed;
 }

@@ -75,6 +75,7 @@ void RangeLogs::on_store_opened(std::span<const StoredHardState> hard_states,
   for (const StoredHardState& stored : hard_states) {
     slots_.insert(stored.slot);
   }
+  slots_.erase(kFlushStampsSlot);
   for (const StoredReplica& stored : state().replicas) {
     node_.clock.observe({.time = parse_hard_state(stored.hard_state).time});
   }
@@ -271,7 +272,7 @@ void RangeLogs::resume_replicas() {
 }
 
 void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::History& history,
-                     std::uint64_t flush_time) {
+                     log::PendingFlush flush) {
   const PlaceSet& places = range.range->places;
   if (may_join(state(), config, places) && end_replicas(places, config.ballot)) {
     node_.clock.observe(config.ballot);
@@ -279,16 +280,17 @@ void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::
     join_log(edit(), node_.self(),
              {.config = config, .places = places, .slot = node_.environment.random() | 1U},
              directory_.guards_commits(config) ? std::optional(history) : std::nullopt,
-             is_newcomer(node_), node_.settings.has(Safeguard::InheritFlush) ? flush_time : 0);
+             is_newcomer(node_),
+             node_.settings.has(Safeguard::InheritFlush) ? flush : log::PendingFlush());
   }
 }
 
 void RangeLogs::join_founded(const LogRange& range, const LogConfig& config,
-                             const log::History& history, std::uint64_t flush_time) {
+                             const log::History& history, log::PendingFlush flush) {
   if (may_join(state(), config, range.range->places)) {
     ++node_.counters.logs_founded;
     founded_.insert(config.ballot);
-    join(range, config, history, flush_time);
+    join(range, config, history, flush);
   }
 }
 

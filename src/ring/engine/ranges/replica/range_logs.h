@@ -100,7 +100,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   void resume_replicas();
   void check_catching_up();
   void join(const LogRange& range, const LogConfig& config, const log::History& history,
-            std::uint64_t flush_time);
+            log::PendingFlush flush);
   /// Returns the other owner that announces the latest log of the range, and that log, or null.
   std::pair<NodeId, const LogConfig*> find_announced(const LogRange& range) const;
   /// Returns the node whose log lacks committed entries that this one is to hand over, or 0.
@@ -113,7 +113,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Returns the node whose log this one refuses to join, or 0.
   NodeId join_announced(const LogRange& range);
   void join_founded(const LogRange& range, const LogConfig& config, const log::History& history,
-                    std::uint64_t flush_time);
+                    log::PendingFlush flush);
   bool would_discard_commit(const LogRange& range, const LogConfig& config,
                             const log::History& history) const;
   NodeId find_rival(const LogRange& range, const RangeStatus& status) const;

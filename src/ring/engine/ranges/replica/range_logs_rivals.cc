@@ -91,7 +91,7 @@ NodeId RangeLogs::join_announced(const LogRange& range) {
     return announcer;
   }
   // An heir has exactly the data with which the log begins, so its own replicas show any flush.
-  join(range, *latest, history, flush_time_at(state(), range.range->places));
+  join(range, *latest, history, pending_flush_at(state(), range.range->places));
   return 0;
 }
 

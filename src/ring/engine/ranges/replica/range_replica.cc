@@ -6,8 +6,10 @@
 
 #include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/replica/flush_entries.h"
 #include "ring/engine/ranges/replica/work_observer.h"
 #include "ring/engine/repair/anti_entropy.h"
+#include "ring/engine/repair/database_eraser.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/round.h"
 #include "ring/engine/repair/unrepairable_keys.h"
@@ -40,6 +42,7 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
       transport_(collaborators.transport),
       work_observer_(collaborators.work_observer),
       fatal_entries_(collaborators.fatal_entries),
+      eraser_(collaborators.eraser),
       config_(stored.config),
       places_(stored.places),
       slot_(stored.slot),
@@ -200,9 +203,10 @@ void RangeReplica::step() {
   follow_clock();
   waitlist_.step(node_.environment.now());
   log_.step(node_.environment.now());
-  if (log_.has_decided_flush()) [[unlikely]] {
+  if (log_.has_decided_flush() && log_.hard_state().flush.scope == log::kAllDatabases)
+      [[unlikely]] {
     log_.drop_roles();  // It refuses the waiting requests, so that they can go to the next log.
-    node_.state.flush({.time = log_.hard_state().flush_time}, node_.self(), [](bool) {});
+    node_.state.flush({.time = log_.hard_state().flush.time}, node_.self(), [](bool) {});
     return;
   }
   if (log_.is_holding_back() && !std::exchange(has_timer_, true)) {
@@ -310,6 +314,20 @@ void RangeReplica::begin(log::Work& work) {
   if (slow_work_ == nullptr) {
     saving_since_ = node_.environment.now();
   }
+  learn_ended_flushes(node_, work);
+  // A vote does not wait for a flush, because a late one can take long.
+  if (eraser_.is_idle() || (work.jobs.empty() && work.entries.empty())) {
+    lock_and_store(work);
+    return;
+  }
+  eraser_.await([this, self = shared_from_this(), &work](bool is_erased) {
+    work.outcome = is_erased ? work.outcome : log::Work::Outcome::Rejected;
+    waitlist_.on_flushed();
+    lock_and_store(work);
+  });
+}
+
+void RangeReplica::lock_and_store(log::Work& work) {
   node_.side_lock.enter(SideLock::Side::Logs, [this, self = shared_from_this(), &work] {
     if (work_observer_.is_idle()) {
       store(work);
@@ -323,7 +341,12 @@ void RangeReplica::store(log::Work& work) {
   if (!node_.state.is_current(generation_)) {
     slow_work_.reset();
     node_.side_lock.leave();
+  } else if (work.outcome == log::Work::Outcome::Rejected) {
+    end(work);
   } else if (work.jobs.empty()) {
+    if (node_.settings.has(Safeguard::DropFlushedEffects)) {
+      drop_flushed_effects(node_.known_flushes, work);
+    }
     applier_.run(weak_from_this(), work, is_forced_, [this, &work] { on_applied(work); });
   } else {
     execute(work);

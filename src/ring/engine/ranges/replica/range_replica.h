@@ -22,6 +22,7 @@
 namespace kvferry::convergence {
 
 class AntiEntropy;
+class DatabaseEraser;
 class LocalReplica;
 class LogTransport;
 class StatusExchange;
@@ -43,6 +44,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
     LogTransport& transport;
     WorkObserver& work_observer;
     FatalEntries& fatal_entries;
+    DatabaseEraser& eraser;
   };
 
   /// `on_fetched` is as in Applier.
@@ -102,6 +104,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void report_store_loss(const log::Work& work);
   void fetch_needs(NodeId from, log::Submission submission);
   /// Runs work that saves the hard state, with the SideLock held.
+  void lock_and_store(log::Work& work);
   void store(log::Work& work);
   void execute(log::Work& work);
   void note_excerpts(const log::Work& work);
@@ -116,6 +119,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   LogTransport& transport_;
   WorkObserver& work_observer_;
   FatalEntries& fatal_entries_;
+  DatabaseEraser& eraser_;
   LogConfig config_;
   PlaceSet places_;
   std::uint64_t slot_;

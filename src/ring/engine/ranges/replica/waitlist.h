@@ -68,6 +68,12 @@ class Waitlist {
       change_supply(key, command);
     }
   }
+  /// Any key may have gone, which ends the wait of a consumer group with an error.
+  void on_flushed() {
+    for (const auto& [name, line] : lines_) {
+      change_supply(name.first, {});
+    }
+  }
   /// Follows on_written() for the submission's own effects.
   void on_executed(const log::Submission& submission, std::string_view replies);
   void withdraw(NodeId coordinator, std::uint64_t ticket);

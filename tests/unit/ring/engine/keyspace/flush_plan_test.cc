@@ -13,12 +13,19 @@ TEST(FlushPlan, OnlyCachesEnterAnEpochThatNoLogHasDecided) {
 }
 
 TEST(FlushPlan, NoEpochErasesAnotherDatabase) {
-  EXPECT_EQ(choose_flush_way({.spares_databases = true}), FlushWay::Walk);
-  EXPECT_EQ(choose_flush_way({.spares_empty_databases = true}), FlushWay::Log);
-  EXPECT_EQ(choose_flush_way({.spares_empty_databases = true, .has_one_datacenter = false}),
+  FlushFacts facts{.spares_databases = true, .has_range_of_caches = true};
+  EXPECT_EQ(choose_flush_way(facts), FlushWay::Log);
+  facts.has_one_log = false;
+  EXPECT_EQ(choose_flush_way(facts), FlushWay::Walk);
+  facts.are_others_empty = true;
+  EXPECT_EQ(choose_flush_way(facts), FlushWay::Epoch);
+}
+
+TEST(FlushPlan, OneDatabaseGetsAStampOnlyIfThatCoversAllItsKeysOnAllMembers) {
+  EXPECT_EQ(choose_flush_way({.spares_databases = true}), FlushWay::Log);
+  EXPECT_EQ(choose_flush_way({.spares_databases = true, .has_unversioned_keys = true}),
             FlushWay::Walk);
-  EXPECT_EQ(choose_flush_way({.spares_databases = true, .has_range_of_caches = true}),
-            FlushWay::Walk);
+  EXPECT_EQ(choose_flush_way({.spares_databases = true, .can_apply_stamp = false}), FlushWay::Walk);
 }
 
 }  // namespace

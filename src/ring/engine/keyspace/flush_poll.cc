@@ -1,0 +1,114 @@
+#include "ring/engine/keyspace/flush_poll.h"
+
+#include <memory>
+#include <utility>
+
+#include "ring/engine/ranges/coordinator/routes.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+struct FlushPoll {
+  std::function<bool(const FlushReplies&)> suffice;
+  base::Callback<void(const FlushReplies&)> done;
+  std::size_t open_calls = 0;
+  bool is_overdue = false;
+  FlushReplies replies{};
+
+  void review() {
+    if (done && (open_calls == 0 || (is_overdue && suffice(replies)))) {
+      std::exchange(done, {})(replies);
+    }
+  }
+};
+
+}  // namespace
+
+void poll_members(NodeContext& node, std::span<const NodeId> members, const Flush& request,
+                  std::function<bool(const FlushReplies&)> suffice,
+                  base::Callback<void(const FlushReplies&)> done) {
+  const auto poll = std::make_shared<FlushPoll>(
+      FlushPoll{std::move(suffice), std::move(done), members.size() + 1});
+  for (const NodeId member : members) {
+    node.messenger.call(member, request, [poll, member](FlushReply* reply) {
+      if (reply != nullptr && poll->done) {
+        poll->replies[member] = std::move(*reply);
+      }
+      --poll->open_calls;
+      poll->review();
+    });
+  }
+  node.environment.after(node.settings.log.election_timeout, [poll] {
+    poll->is_overdue = true;
+    poll->review();
+  });
+  --poll->open_calls;  // `done` may change `members`, so it has had to wait for the loop.
+  poll->review();
+}
+
+FlushCheck::FlushCheck(const FlushReplies& replies, bool is_flushall) {
+  for (const auto& [member, reply] : replies) {
+    const FlushRefusals found = reply.refusals.value_or(FlushRefusals());
+    const FlushHealth health = reply.health.value_or(FlushHealth());
+    if (is_flushall && !found.flushall.empty()) {
+      refusal = found.flushall;
+    } else if (!found.any.empty()) {
+      (health.is_failing ? failure : refusal) = found.any;
+    } else {
+      consenting.push_back(member);
+      indexed.insert(indexed.end(), health.is_indexed ? 1 : 0, member);
+    }
+    if (reply.databases) {
+      databases.insert(reply.databases->begin(), reply.databases->end());
+    }
+  }
+}
+
+void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& request,
+                 Respond<FlushReply> respond) {
+  if (request.is_cold_start.value_or(false)) {
+    // The sender has checked the stores. A further wait would let a status bring the epoch first.
+    node.state.start_cold(request.epoch, sender);
+    FlushReply reply;
+    respond(&reply);
+    return;
+  }
+  if (request.holds_requests.value_or(false)) {
+    routes.hold([finish = std::move(respond)]() mutable {
+      FlushReply reply;
+      finish(&reply);
+    });
+    return;
+  }
+  auto proceed = [&node, sender, epoch = request.epoch,
+                  respond = std::move(respond)](FlushRefusals&& refusals) mutable {
+    if (epoch.is_zero()) {
+      const bool is_known = refusals.outcome == StoreOutcome::Done;
+      const NodeStatus* const status = node.peers.status(sender);
+      FlushReply reply;
+      if (sender == node.self() || (status != nullptr && status->offers_flush)) {
+        reply.databases = std::exchange(refusals.databases, {});
+      }
+      if (reply.databases && node.peers.offers_flush_stamps(sender)) {
+        reply.health = {.is_failing = refusals.is_failing, .is_indexed = node.records.is_valid()};
+      }
+      reply.refusals = std::move(refusals);
+      respond(is_known ? &reply : nullptr);
+    } else if (!refusals.any.empty()) {
+      respond(nullptr);  // A coordinator of an earlier release does not ask first.
+    } else {
+      node.state.flush(epoch, sender, [finish = std::move(respond)](bool is_done) mutable {
+        FlushReply reply{.is_done = is_done};
+        finish(&reply);
+      });
+    }
+  };
+  if (node.state.is_unknown() || node.state.is_closed()) {
+    proceed({});
+  } else {
+    node.store.check_wipe(std::move(proceed));
+  }
+}
+
+}  // namespace kvferry::convergence
