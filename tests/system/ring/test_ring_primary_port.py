@@ -15,6 +15,7 @@ from support.kvferry import program
 from support.redis import value_of
 from support.releases import OLD_BINARY
 from support.ring import engine_in_turn
+from support.ring_shapes import ShapedRing, on_shapes
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
 from support.sentinel_writers import start_writer, wait_for_writes
 
@@ -22,54 +23,65 @@ REPLICA_FIELDS = [b"flags", b"role-reported", b"master-link-status", b"master-ho
 
 
 @pytest.fixture(name="ring")
-def fixture_ring(tmp_path):
-    with SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis", has_primary_port=True) as ring:
+def fixture_ring(tmp_path, shape):
+    with ShapedRing(tmp_path, shape, engine=1, workers=2) as ring:
         yield ring
+
+
+def address_of(node) -> tuple:
+    return node.peer_host, node.named_port
 
 
 def replicas_at(ring, node) -> dict:
     listed = map(fields_of, ring.ask_sentinel(node, "SENTINEL", "REPLICAS", "ring") or [])
-    return {int(each[b"port"]): [each[name].decode() for name in REPLICA_FIELDS] for each in listed}
+    return {(each[b"ip"].decode(), int(each[b"port"])): [each[name].decode() for name in REPLICA_FIELDS] for each in listed}
 
 
 def settled_primary(ring):
     """Waits until every running node has the role that the Sentinels give it."""
     def agreed():
         primary = ring.wait_preferred_leaders().wait_primary()
-        for node in ring.running():
+        replica_role = [b"slave", primary.peer_host.encode(), primary.named_port, b"connected", 0]
+        for node in ring.site():
             with ring.named_client(node) as client:
                 role = reply_or_none(client, "ROLE")
-            if role != ([b"master", 0, []] if node is primary else [b"slave", b"127.0.0.1", primary.named_port, b"connected", 0]):
+            if role != ([b"master", 0, []] if node is primary else replica_role):
                 return None
         return primary
     return ring.wait(agreed, "the nodes have their roles")
 
 
+@on_shapes()
 def test_one_node_is_the_primary_and_all_accept_writes(ring):
     primary = settled_primary(ring.start_all())
-    replicas = {node.named_port: ["slave", "slave", "ok", "127.0.0.1", str(primary.named_port)] for node in ring.others(primary)}
-    for node in ring.nodes:
-        ring.wait(lambda node=node: replicas_at(ring, node) == replicas, "the node lists both replicas")
-        assert fields_of(ring.ask_sentinel(node, "SENTINEL", "MASTER", "ring"))[b"num-slaves"] == b"2"
-        assert b",slaves=2," in ring.ask_sentinel(node, "INFO")
+    replicas = {address_of(node): ["slave", "slave", "ok", *map(str, address_of(primary))] for node in ring.site(without=primary)}
+    for node in ring.site():
+        ring.wait(lambda node=node: replicas_at(ring, node) == replicas, "the node lists the replicas")
+        assert fields_of(ring.ask_sentinel(node, "SENTINEL", "MASTER", "ring"))[b"num-slaves"] == b"%d" % len(replicas)
+        assert b",slaves=%d," % len(replicas) in ring.ask_sentinel(node, "INFO")
         with ring.named_client(node) as client, ring.client(node) as ordinary:
             ring.reload(node)
             info = client.value("INFO", "replication").decode().split()
             assert info[2:-1] == (["role:master"] if node is primary else [
-                "role:slave", "master_host:127.0.0.1", "master_port:%d" % primary.named_port, "master_link_status:up"]) + [
-                "connected_slaves:0"]
+                "role:slave", "master_host:" + primary.peer_host, "master_port:%d" % primary.named_port,
+                "master_link_status:up"]) + ["connected_slaves:0"]
+            for sections in ([], ["all"], ["server", "replication"]):
+                assert re.findall(r"(?m)^role:\w+", client.value("INFO", *sections).decode()) == [info[2]]
             assert client.value("HELLO", 3)[b"role"] == (b"master" if node is primary else b"replica")
             assert client.value("INCR", "writes") == ring.nodes.index(node) + 1
-            assert ordinary.value("ROLE")[0] == b"master"
-    sentinels = redis.Sentinel([("127.0.0.1", node.sentinel_port) for node in ring.nodes])
-    assert {port for _, port in sentinels.discover_slaves("ring")} == set(replicas)
-    assert sentinels.master_for("ring").incr("writes") == 4 and sentinels.slave_for("ring").get("writes") == b"4"
+            assert ordinary.value("ROLE")[0] == b"master" and b"role:master" in ordinary.value("INFO")
+    sentinels = redis.Sentinel([(node.peer_host, node.sentinel_port) for node in ring.site()])
+    assert set(sentinels.discover_slaves("ring")) == set(replicas)
+    assert sentinels.master_for("ring").incr("writes") == int(sentinels.slave_for("ring").get("writes")) == len(ring.site()) + 1
 
 
+@on_shapes()
 def test_a_change_of_role_closes_the_connections_of_that_port_only(ring):
+    for number, node in enumerate(ring.nodes):
+        node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/%d\n" % (ring.folder, number))
     old = settled_primary(ring.start_all())
     with contextlib.ExitStack() as ends:
-        named, ordinary = ({node: ends.enter_context(connect(node)) for node in ring.others(old)}
+        named, ordinary = ({node: ends.enter_context(connect(node)) for node in ring.site(without=old)}
                            for connect in (ring.named_client, ring.client))
         with killed(ring, old):
             new = ring.wait(lambda: (node := ring.wait_primary()) is not old and node, "another node is named")
@@ -80,7 +92,7 @@ def test_a_change_of_role_closes_the_connections_of_that_port_only(ring):
         with frozen(ring, new):
             ring.wait(lambda: ring.primary_named_by(old) not in (None, new), "a third node is named")
         promoted.expect_closed()
-        assert [client.value("PING") for client in ordinary.values()] == [b"PONG"] * 2
+        assert [client.value("PING") for client in ordinary.values()] == [b"PONG"] * len(ordinary)
         # The successor cannot know which role its predecessor has shown.
         settled_primary(ring)
         follower = ends.enter_context(ring.named_client(new))
@@ -89,38 +101,42 @@ def test_a_change_of_role_closes_the_connections_of_that_port_only(ring):
             follower.expect_closed()
 
 
+@on_shapes()
 def test_the_state_of_the_replicas_is_published(ring):
     old = settled_primary(ring.start_all())
     observer = ring.others(old)[0]
-    ring.wait(lambda: [fields[0] for fields in replicas_at(ring, observer).values()] == ["slave"] * 2, "both replicas are up")
+    ring.wait(lambda: [fields[0] for fields in replicas_at(ring, observer).values()] == ["slave"] * len(ring.site(without=old)),
+              "all replicas are up")
     with ring.sentinel(observer) as sentinel:
         def next_message(channel: str, node) -> str:
             while (found := [part.decode() for part in value_of(sentinel.receive_reply())[2:]])[0] != channel or not re.match(
-                    r"\S+ 127.0.0.1\W%d " % node.named_port, found[1]):
+                    r"\S+ %s\W%d " % address_of(node), found[1]):
                 pass
             return found[1]
 
         assert sentinel.value("PSUBSCRIBE", "*")[0] == b"psubscribe"
         killed_at = time.monotonic()
         ring.kill(old)
-        port = next_message("+switch-master", old).split()[-1]
-        text = "slave 127.0.0.1:{0} 127.0.0.1 {0} @ ring 127.0.0.1 {1}".format(old.named_port, port)
+        new = next_message("+switch-master", old).split()[-2:]
+        text = "slave {0}:{1} {0} {1} @ ring {2} {3}".format(*address_of(old), *new)
         assert next_message("+sdown", old) == text
-        assert replicas_at(ring, observer)[old.named_port][:3] == ["slave,s_down,disconnected", "slave", "err"]
+        assert replicas_at(ring, observer)[address_of(old)][:3] == ["slave,s_down,disconnected", "slave", "err"]
         for seconds in (6, 12):
             assert next_message("+slave", old) == text and time.monotonic() - killed_at >= seconds
         ring.start(old)
         assert next_message("-sdown", old) == text
 
 
-def test_a_node_without_the_port_is_no_replica_and_names_the_port_of_others(ring):
+def test_a_node_without_the_port_is_no_replica_and_names_the_port_of_others(tmp_path, cleanup):
     """With KVFERRY_OLD_BINARY, that node runs the earlier release."""
+    ring = SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis", has_primary_port=True)
+    cleanup.add(ring.stop)
     *others, plain = ring.nodes
     plain.named_port = plain.client_port
     with mock.patch.dict(os.environ, KVFERRY_BINARY=OLD_BINARY or str(program())):
         ring.start(plain)
     primary = ring.start_all(others).wait_preferred_leaders().wait_primary()
-    replicas = {node.named_port for node in ring.others(primary)} - {plain.client_port}
+    replicas = {address_of(node) for node in others if node is not primary}
     for node in others if OLD_BINARY else ring.nodes:
         ring.wait(lambda node=node: set(replicas_at(ring, node)) == replicas, "the node lists the members with the port")
 
@@ -155,18 +171,26 @@ def test_the_port_has_the_users_and_tls_of_listen_and_its_own_address_behind_nat
         assert is_refused() and redis.Redis("127.0.0.1", third.named_port, password="secret", **options).set("k", "v")
 
 
-@pytest.mark.parametrize("has_port", [True, pytest.param(False, marks=pytest.mark.slow)])
-def test_stackexchange_redis_writes_through_one_node_after_a_failover_only_with_the_port(tmp_path, cleanup, has_port):
-    """Writes that take turns among several nodes overtake each other."""
-    with SentinelRing(tmp_path, engine_in_turn(0), kind="durable-redis", has_primary_port=has_port) as ring:
-        primary = ring.start_all().wait_preferred_leaders().wait_primary()
-        writer = start_writer("stackexchange", tmp_path, SENTINELS=ring.sentinels(first=ring.others(primary)[0]))
-        cleanup.add(writer.kill)
+def nodes_used_after_a_failover(ring, cleanup) -> set:
+    """Replays StackExchange.Redis. Writes that take turns among several nodes overtake each other."""
+    primary = ring.start_all().wait_preferred_leaders().wait_primary()
+    writer = start_writer("stackexchange", ring.folder, SENTINELS=ring.sentinels(first=ring.others(primary)[0]))
+    cleanup.add(writer.kill)
+    wait_for_writes({"stackexchange": writer})
+    with killed(ring, primary):
         wait_for_writes({"stackexchange": writer})
-        with killed(ring, primary):
-            wait_for_writes({"stackexchange": writer})
-        ring.wait_healthy().wait_preferred_leaders().wait_primary()
-        for _ in range(30):
-            wait_for_writes({"stackexchange": writer})
-        recent_ports = {line.split()[-1] for line in writer.output().split("\n")[-60:-1] if line.startswith("used")}
-        assert len(recent_ports) == 1 if has_port else len(recent_ports) > 1
+    ring.wait_healthy().wait_preferred_leaders().wait_primary()
+    for _ in range(30):
+        wait_for_writes({"stackexchange": writer})
+    return {line for line in writer.output().split("\n")[-60:-1] if line.startswith("used")}
+
+
+@on_shapes()
+def test_stackexchange_redis_writes_through_one_node_after_a_failover(ring, cleanup):
+    assert len(nodes_used_after_a_failover(ring, cleanup)) == 1
+
+
+@pytest.mark.slow
+def test_stackexchange_redis_takes_turns_among_nodes_without_the_port(tmp_path, cleanup):
+    with SentinelRing(tmp_path, engine_in_turn(0), kind="durable-redis") as ring:
+        assert len(nodes_used_after_a_failover(ring, cleanup)) > 1

@@ -20,9 +20,10 @@ std::string_view info_section(std::string_view info, std::string_view title) {
              : info.substr(0, std::min(info.find("\r\n\r\n"), info.size()) + 2);
 }
 
-bool is_about_clients(std::string_view title) {
+/// Each store is a primary without replicas, so only the node knows the role that clients must see.
+bool is_about_node(std::string_view title) {
   return title == "# Clients" || title == "# Commandstats" || title == "# Errorstats" ||
-         title == "# Latencystats";
+         title == "# Latencystats" || title == "# Replication";
 }
 
 /// Appends a line such as "db3:keys=1" under the clients' number, unless they cannot select it.
@@ -51,13 +52,12 @@ std::string merge_ring_info(std::string_view store, std::string_view own,
                                                              : "";
     if (line.starts_with('#')) {
       title = line;
-      out.append(line).append("\r\n").append(is_about_clients(title) ? info_section(own, title)
-                                                                     : "");
+      out.append(line).append("\r\n").append(is_about_node(title) ? info_section(own, title) : "");
     } else if (line.starts_with("db") && line.find_first_of("0123456789") == 2) {
       append_database_line(line, options, out);
     } else if (!value.empty()) {
       out.append(name).append(":").append(value).append("\r\n");
-    } else if (line.empty() || !is_about_clients(title)) {
+    } else if (line.empty() || !is_about_node(title)) {
       out.append(line).append("\r\n");
     }
   }

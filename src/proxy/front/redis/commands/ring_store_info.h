@@ -1,7 +1,8 @@
 // Makes the INFO of a ring with convergence describe what its clients see.
 //
 // The node's store knows the data, but its clients are the node's own connections, and its commands
-// and keys include those for versions. So the node supplies the figures on clients and commands.
+// and keys include those for versions. So the node supplies its role, and the figures on clients
+// and commands.
 //
 // Threads: pure functions, apart from the counters.
 #pragma once
