@@ -138,7 +138,7 @@ Flow ReplyQueue::on_front_reply(Call& call, const ReplyPart& part) {
       (call.is_passed || (part.bytes.starts_with("-UNBLOCKED") && owner_.input().is_draining))) {
     pop_front();
     // Close after the earlier replies, because a part of this one has already been sent, or because
-    // the client was blocked on a target that is stopping.
+    // the client was blocked on a target that is stopping or has changed its role.
     owner_.on_reply_broken();
     return Flow::Continue;
   }

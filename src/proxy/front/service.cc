@@ -119,7 +119,7 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
 
 void Service::set_role(const std::optional<ShownPrimary>& replica_of) {
   if (std::exchange(options_.resp.replica_of, replica_of).has_value() != replica_of.has_value()) {
-    for_each_session([](Session& session) { session.abort("role changed"); });
+    for_each_session(&Session::dismiss);
   }
 }
 

@@ -155,6 +155,8 @@ struct ServiceOptions {
   /// The time allowed for the next kBodyProgressBytes of a streamed value. It also limits the wait
   /// for the next bytes of another large request, and of any request during a drain.
   base::Millis body_timeout{30000};
+  /// After a change of role, a client is closed at this time even if replies are outstanding.
+  base::Millis drain_timeout{30000};
   /// A client that sends no request for this long is closed. 0 disables the timeout.
   base::Seconds idle_timeout{0};
   /// A client of about this age is closed between two requests. 0 sets no limit.
@@ -224,7 +226,7 @@ class Service final : public net::AcceptHandler {
   /// Sends `line` to each new client and closes its connection, until a call with an empty line. A
   /// client with TLS gets no handshake, and so no line.
   void set_refusal(std::string line) { refusal_ = std::move(line); }
-  /// Sets RespOptions::replica_of. A change between primary and replica closes all connections,
+  /// Sets RespOptions::replica_of. A change between primary and replica dismisses all sessions,
   /// because clients ask for the role only when they connect.
   void set_role(const std::optional<ShownPrimary>& replica_of);
   bool is_drained() const { return live_ == 0; }

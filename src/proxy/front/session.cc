@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "core/base/check.h"
 #include "proxy/front/redis/resp_client.h"
 
 namespace kvferry::front {
@@ -206,6 +207,23 @@ void Session::drain() {
   }
 }
 
+void Session::dismiss() {
+  if (phase_ == Phase::Dead || drain_timer_ != nullptr) {
+    return;
+  }
+  arm<&Session::on_drain_late>(drain_timer_, service_.options_.drain_timeout);
+  KVF_CHECK(!is_parsing_);
+  is_parsing_ = true;  // Keeps this alive if the blocking command is answered at once.
+  drain();
+  if (resp_ != nullptr) {
+    resp_->blocking().dismiss();
+  }
+  is_parsing_ = false;
+  if (phase_ != Phase::Open) {
+    after_input();
+  }
+}
+
 /// Returns true if the session will start no further request.
 bool Session::is_input_over() const {
   if (holds_ != 0 && !carry_.empty()) {
@@ -264,6 +282,7 @@ void Session::die(std::string_view reason, Farewell farewell) {
   stream_.reset();
   login_timer_.reset();
   dump_timer_.reset();
+  drain_timer_.reset();
   task_.cancel();
   if (!is_parsing_) {
     carry_.clear();

@@ -63,6 +63,10 @@ class Session final : public net::StreamHandler,
   /// Closes the connection at the first pause in the client's requests, once all are answered.
   /// Requests that wait in the socket, and the rest of a partial request, are still served.
   void drain();
+  /// Drains this session while its service goes on, and aborts it after the drain timeout. A
+  /// client repeats unanswered requests elsewhere, so each request that takes effect gets its
+  /// reply. A blocking command stops waiting, and stays unanswered unless it has found an element.
+  void dismiss();
   /// Starts no further request, and closes the connection after the outstanding replies.
   void end();
   /// Closes the connection at once. `reason` appears in `watch connevents`.
@@ -191,6 +195,7 @@ class Session final : public net::StreamHandler,
   void give_up_unfinished(std::string_view line);
   void await_login();
   void on_login_late();
+  void on_drain_late() { abort("role changed"); }
   void limit_wait_for_dump();
   std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
   /// Returns false if the request must wait. Nothing of it is consumed then.
@@ -243,6 +248,7 @@ class Session final : public net::StreamHandler,
   net::Task task_;
   std::unique_ptr<net::Timer> login_timer_;  // Limits the wait for a Redis client's login.
   std::unique_ptr<net::Timer> dump_timer_;   // Limits the silence after a refused key dump.
+  std::unique_ptr<net::Timer> drain_timer_;  // Set by dismiss().
   BodyStream body_;
   std::uint64_t skip_left_ = 0;       // Input bytes to discard.
   std::unique_ptr<RespClient> resp_;  // Set for a Redis client.

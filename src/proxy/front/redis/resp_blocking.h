@@ -50,11 +50,16 @@ class RespBlocking {
   /// Runs CLIENT UNBLOCK for this client, if it is blocked. It keeps `answer` until the result is
   /// in.
   void unblock(call::Unblocking how, const std::shared_ptr<UnblockAnswer>& answer);
+  /// Ends the wait for an element as CLIENT UNBLOCK ERROR does. A later command that would wait for
+  /// one is not started, and closes the connection.
+  void dismiss();
+  bool is_dismissed() const { return is_dismissed_; }
 
  private:
   RespConnection& connection_;
   call::RedisPinPtr pin_;
   call::Call* call_ = nullptr;
+  bool is_dismissed_ = false;
 };
 
 }  // namespace kvferry::front

@@ -314,6 +314,12 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     request_log().record_forwarded(call, taken);
   }
   if (memcache::is_error(part.code)) [[unlikely]] {
+    if (blocking_.is_dismissed() && part.bytes.starts_with("-UNBLOCKED")) {
+      // Job queues reconnect after a closed connection, but some exit after this error.
+      call::ReplyPart unsent = part;
+      unsent.is_broken = true;
+      return session_.replies_.take(call, unsent);
+    }
     counts.failed.add(1);
     stats().forward_errors.add(part.failure ? 1 : 0);
     stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");

@@ -184,6 +184,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
   options.parser.close_on_long_line = is_store;
   set_protocol(model, pool, listener, options);
   options.resp.limits = limits_of(pool, listener);
+  options.drain_timeout = model.process.drain_timeout;
   options.resp.reports_role = listener.reports_role;
   if (listener.reports_role) {
     options.resp.replica_of.emplace();  // A node is no primary until it is named.

@@ -249,6 +249,54 @@ TEST_P(RespPinsTest, ADrainingServiceWaitsWithItsClientsAndThenClosesThem) {
   EXPECT_TRUE(run_until([&] { return service_->is_drained(); }));
 }
 
+TEST_P(RespPinsTest, AChangeOfRoleAnswersWhatItHasReceivedButStartsNoWait) {
+  Peer& client = connect();
+  client.send(request({"INCR", "n"}) + request({"WAIT", "1", "0"}) + request({"BLPOP", "q", "0"}));
+  ASSERT_TRUE(wait_for_redis(1));
+  service_->set_role(ShownPrimary());
+  answer_next("incr", ":1\r\n");
+  answer_next("wait@0", ":2\r\n");
+  expect_client(client, ":1\r\n:2\r\n");
+  expect_closed(client);
+  EXPECT_EQ(redis_.held.size(), 2U);
+}
+
+TEST_P(RespPinsTest, AChangeOfRoleDeliversAPoppedElementAndClosesSilentlyAfterAMiss) {
+  Peer& served = connect();
+  Peer& unserved = connect();
+  served.send(request({"BLPOP", "q", "0"}));
+  ASSERT_TRUE(wait_for_redis(1));
+  unserved.send(request({"BLPOP", "q", "0"}) + request({"INCR", "n"}));
+  ASSERT_TRUE(wait_for_redis(2));
+  service_->set_role(ShownPrimary());
+  EXPECT_EQ(redis_.pins[0].unblocked_with, "error");
+  answer_next("blpop@0", "*2\r\n$1\r\nq\r\n$1\r\na\r\n");
+  answer_next("blpop@1", "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
+  expect_client(served, "*2\r\n$1\r\nq\r\n$1\r\na\r\n");
+  expect_closed(served);
+  expect_closed(unserved);
+  EXPECT_EQ(unserved.data, "");
+  EXPECT_EQ(redis_.held.size(), 2U);
+}
+
+TEST_P(RespPinsTest, AChangeOfRoleAbortsAfterTheDrainTimeoutAndSparesLaterClients) {
+  options_.drain_timeout = base::Millis(1);
+  configure();
+  Peer& earlier = connect();
+  earlier.send(request({"INCR", "n"}));
+  ASSERT_TRUE(wait_for_redis(1));
+  service_->set_role(ShownPrimary());
+  Peer& later = connect();
+  later.send(request({"BLPOP", "q", "0"}));
+  ASSERT_TRUE(wait_for_redis(2));
+  service_->set_role(ShownPrimary{.host = "another", .port = 1});
+  expect_closed(earlier);
+  EXPECT_EQ(redis_.pins[0].unblocked_with, "");
+  redis_.reply(1, "*-1\r\n");
+  later.send(request({"PING"}));
+  expect_client(later, "*-1\r\n+PONG\r\n");
+}
+
 TEST_P(RespPinsTest, OthersCanEndTheWaiting) {
   Peer& client = connect();
   Peer& other = connect();
