@@ -3,6 +3,7 @@
 test_ring_histories.py and test_ring_doubt.py do the same for two histories and for replicas in doubt.
 """
 
+import re
 import shutil
 
 import pytest
@@ -11,6 +12,7 @@ from support.converging_ring import PATIENCE_SECONDS, name_of
 from support.kvferry import run
 from support.next_step import next_steps, type_commands, wait_step
 from support.ring import engine_in_turn
+from support.trial_node import start_node, trial_host
 from support.trial_ring import CONSOLE_PORT, THREE_HOSTS, TrialRing, numbered
 
 ORDERS = numbered("order", 20)
@@ -56,6 +58,22 @@ def test_a_member_that_is_down_is_started_or_removed(start):
     assert commands == ["kvferry ring remove %s %s" % (console(first), name_of(lost))]
     type_commands(commands)
     wait_success(ring, first, second)
+
+
+def test_the_advised_replacement_takes_over_the_range_of_the_dead_member(start, cleanup, tmp_path):
+    ring = start()
+    first, second, lost = ring.nodes
+    ring.crash(lost)
+    wait_step(ring, console(first), "ring init")
+    host, files = trial_host(1), tmp_path / "next"
+    command = re.search(r"'(kvferry ring init .*?)'", next_steps(console(first))[-1][0])[1]
+    for placeholder, value in {"NEW_HOST": host, "NEW_DIR": files, "DIR": first.home.parent}.items():
+        command = command.replace(" " + placeholder, " %s" % value)
+    printed = type_commands([command])
+    cleanup.add(start_node(files / host / "kvferry.yml", ring.io).kill)
+    type_commands(wait_step(ring, console(first), "let %s replace" % host))
+    wait_success(ring, first, second)
+    assert len(ring.report(first)["ranges"]) == 1, printed
 
 
 @pytest.mark.parametrize("store", ["durable", "redis"])

@@ -204,8 +204,14 @@ class StepFinder {
 
   NextStep go_on_without(const std::vector<std::string>& down) const {
     const bool is_held_up = !report_.blocked_by.empty() && !report_.is_block_passing;
-    if (is_held_up && (report_.force.action == ForceAction::EndRecovery ||
-                       report_.force.action == ForceAction::StartRing)) {
+    const auto waiting =
+        std::ranges::find(report_.members, Condition::Recovering, &MemberReport::condition);
+    const bool is_peer_waiting = waiting != report_.members.end() && !waiting->is_self;
+    // A peer's recovery also holds up the log of a serving node, but only that peer can end it.
+    const bool has_own_cause = !is_peer_waiting || report_.condition != Condition::Serving;
+    if (is_held_up && has_own_cause &&
+        (report_.force.action == ForceAction::EndRecovery ||
+         report_.force.action == ForceAction::StartRing)) {
       return force("go on without that data");
     }
     if (const std::vector<std::string> lost = lost_voters(); !lost.empty()) {
@@ -217,9 +223,7 @@ class StepFinder {
       }
       return step;
     }
-    const auto waiting =
-        std::ranges::find(report_.members, Condition::Recovering, &MemberReport::condition);
-    if (is_held_up && waiting != report_.members.end() && !waiting->is_self) {
+    if (is_held_up && is_peer_waiting) {
       return NextStep{fmt::format("run this on {}", host_in(waiting->address)),
                       {"kvferry ring status"}};
     }
@@ -229,10 +233,20 @@ class StepFinder {
                         {command("add", seed_of(notice.node, notice.address))}};
       }
     }
-    return NextStep{
-        "start a replacement with the files of 'kvferry ring init --from', and look again. "
-        "If you want one replica fewer instead, take the node out",
-        {command("remove", down.front())}};
+    return NextStep{fmt::format("start a replacement with the files of '{}', and look again. "
+                                "If you want one replica fewer instead, take the node out",
+                                replacing_command(down.front())),
+                    {command("remove", down.front())}};
+  }
+
+  /// Without --remove, the new host would divide the member's range instead of taking it over.
+  std::string replacing_command(const std::string& name) const {
+    const std::string& address =
+        std::ranges::find(report_.members, name, &MemberReport::name)->address;
+    const std::string seed = seed_of(name, "NEW_HOST");
+    return fmt::format("kvferry ring init --from DIR --out NEW_DIR --remove {} {}",
+                       shell_word(address.empty() ? "OLD_HOST" : address),
+                       shell_word(seed.substr(0, seed.rfind(':'))));
   }
 
   std::optional<NextStep> ask_member() const {

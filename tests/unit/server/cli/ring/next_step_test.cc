@@ -55,6 +55,30 @@ TEST(NextStep, StartsAMemberBeforeItOffersToGiveItUp) {
   EXPECT_THAT(text, EndsWith("\n  kvferry ring remove host:1 dc1/b/0\n"));
 }
 
+TEST(NextStep, AReplacementTakesThePlaceOfTheDeadMember) {
+  Report report = serving_ring();
+  report.members[1].condition = Condition::Down;
+  EXPECT_THAT(
+      next_step_text(report, "host:1"),
+      testing::HasSubstr(
+          "'kvferry ring init --from DIR --out NEW_DIR --remove 10.0.2.2:8101 NEW_HOST:b:dc1'"));
+}
+
+TEST(NextStep, AServingNodeLeavesTheForceToThePeerThatRecovers) {
+  Report report = serving_ring();
+  report.blocked_by = "the log needs dc1/c/0";
+  report.force.action = convergence::ForceReport::Action::EndRecovery;
+  report.members[2].condition = Condition::Down;
+  EXPECT_THAT(next_step_text(report, "host:1"), EndsWith("\n  kvferry ring force host:1\n"));
+
+  report.members[1].condition = Condition::Recovering;
+  EXPECT_THAT(next_step_text(report, "host:1"),
+              EndsWith("run this on 10.0.2.2:\n  kvferry ring status\n"));
+
+  report.condition = report.members[0].condition = Condition::Recovering;
+  EXPECT_THAT(next_step_text(report, "host:1"), EndsWith("\n  kvferry ring force host:1\n"));
+}
+
 TEST(NextStep, OffersAForcedFailoverOnlyAfterStartingTheMembersThatAreDown) {
   Report report = serving_ring();
   report.ordering.is_fenced = true;
