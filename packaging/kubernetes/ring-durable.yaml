@@ -12,7 +12,6 @@ data:
       shutdown_delay: 10s  # The Service needs time to drop a pod that stops.
       drain_timeout: 15s
       memory_limit: 256mb
-      store: {memory: 512mb}
       log: {format: json}
       admin:
         listen: 0.0.0.0:9115
@@ -24,12 +23,16 @@ data:
       rack: ${POD_NAME}
       tokens: '0'
       listen: 0.0.0.0:6379
+      sentinel_listen: 0.0.0.0:8103  # With it, a node without a quorum closes its connections, which a Service does not.
+      primary_listen: 0.0.0.0:8104
       dyn_listen: 0.0.0.0:8101
       stats_listen: 127.0.0.1:22222  # kubectl exec kvferry-0 -- kvferry ring status 127.0.0.1:22222
       dyn_seeds:
         - kvferry-0.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-0:dc1:0
         - kvferry-1.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-1:dc1:0
         - kvferry-2.kvferry-peers.${POD_NAMESPACE}.svc.cluster.local:8101:kvferry-2:dc1:0
+      hash: murmur
+      # hash_tag: "{}"  # Set it in a new ring that may grow beyond three pods. A running ring cannot change it.
       convergence: on
       read_consistency: DC_QUORUM
       write_consistency: DC_QUORUM
@@ -44,6 +47,7 @@ spec:
   selector: {app: kvferry}
   ports:
     - {name: redis, port: 6379}
+    - {name: sentinel, port: 8103}
 ---
 apiVersion: v1
 kind: Service
@@ -103,6 +107,8 @@ spec:
               valueFrom: {secretKeyRef: {name: kvferry-client, key: password}}
           ports:
             - {name: redis, containerPort: 6379}
+            - {name: sentinel, containerPort: 8103}
+            - {name: primary, containerPort: 8104}
             - {name: peer, containerPort: 8101}
             - {name: admin, containerPort: 9115}
           # A node is not ready while it recovers or lacks a quorum, so a rolling update waits for each replica.
@@ -156,7 +162,7 @@ spec:
   podSelector:
     matchLabels: {app: kvferry}
   ingress:
-    - ports: [{port: redis}, {port: admin}]
+    - ports: [{port: redis}, {port: sentinel}, {port: primary}, {port: admin}]
     - ports: [{port: peer}]
       from:
         - podSelector:

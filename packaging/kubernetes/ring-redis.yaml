@@ -23,6 +23,8 @@ data:
       rack: ${POD_NAME}
       tokens: '0'
       listen: 0.0.0.0:6379
+      sentinel_listen: 0.0.0.0:8103  # With it, a node without a quorum closes its connections, which a Service does not.
+      primary_listen: 0.0.0.0:8104
       dyn_listen: 0.0.0.0:8101
       stats_listen: 127.0.0.1:22222  # kubectl exec kvferry-0 -- kvferry ring status 127.0.0.1:22222
       dyn_seeds:
@@ -45,6 +47,7 @@ spec:
   selector: {app: kvferry}
   ports:
     - {name: redis, port: 6379}
+    - {name: sentinel, port: 8103}
 ---
 apiVersion: v1
 kind: Service
@@ -123,6 +126,8 @@ spec:
               valueFrom: {secretKeyRef: {name: kvferry-client, key: password}}
           ports:
             - {name: redis, containerPort: 6379}
+            - {name: sentinel, containerPort: 8103}
+            - {name: primary, containerPort: 8104}
             - {name: peer, containerPort: 8101}
             - {name: admin, containerPort: 9115}
           # A node is not ready while it recovers or lacks a quorum, so a rolling update waits for each replica.
@@ -171,7 +176,7 @@ spec:
   podSelector:
     matchLabels: {app: kvferry}
   ingress:
-    - ports: [{port: redis}, {port: admin}]
+    - ports: [{port: redis}, {port: sentinel}, {port: primary}, {port: admin}]
     - ports: [{port: peer}]
       from:
         - podSelector:

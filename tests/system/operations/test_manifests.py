@@ -4,7 +4,9 @@ A network namespace stands for each pod, and a hosts file for the cluster's DNS.
 """
 
 import http.client
+import re
 import signal
+import subprocess
 
 import pytest
 import yaml
@@ -14,11 +16,18 @@ from support.kvferry import ROOT, program
 from support.name_server import NameServer, ResolverFiles
 from support.process import Process, wait_for
 from support.redis import RedisWire
+from support.trial_node import init_ring
 from support.wire import Wire
 
 WAIT_SECONDS = 90
 SECRET = "secret"
-RINGS = ["ring.yaml", "ring-durable.yaml", "ring-redis.yaml"]
+RINGS = {"ring.yaml": "memory", "ring-durable.yaml": "durable", "ring-redis.yaml": "redis"}
+# The values of these settings depend on the host.
+HOST_SETTINGS = {"rack", "listen", "sentinel_listen", "primary_listen", "dyn_listen", "hint_dir", "durable", "servers"}
+# A manifest lists its seeds itself, and the other two have the right default in one datacenter.
+UNNEEDED_SETTINGS = {"dyn_seed_provider", "dyn_seed_options", "ordering_datacenter", "data_store"}
+# A new hash tag would stop the rolling update of a ring that runs from these files. Hints need a volume.
+OMITTED_SETTINGS = {"ring.yaml": {"hash_tag", "hint_dir"}, "ring-durable.yaml": {"hash_tag"}, "ring-redis.yaml": set()}
 DOMAIN = "shop.svc.cluster.local"
 
 
@@ -144,6 +153,23 @@ def test_the_ring_forbids_two_replicas_on_one_host(file):
         {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": pod["metadata"]["labels"]}}]
 
 
+@pytest.mark.parametrize("file", RINGS)
+def test_the_ring_has_the_settings_of_ring_init_and_passes_a_strict_check(tmp_path, file):
+    def settings(text: str, without: set) -> dict:
+        return {name: name in HOST_SETTINGS or value for name, value in yaml.safe_load(text)["ring"].items() if name not in without}
+
+    text = manifest(file)["ConfigMap", "kvferry-ring"]["data"]["kvferry.yml"]
+    init_ring(tmp_path / "ring", "--passwords", "--store", RINGS[file], "10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1")
+    written = (tmp_path / "ring/10.0.1.2/kvferry.yml").read_text()
+    assert settings(text, {"dyn_seeds"}) == settings(written, UNNEEDED_SETTINGS | OMITTED_SETTINGS[file])
+
+    text = re.sub(r"kvferry-(\d)\.kvferry-peers\S+local", r"127.0.1.1\1", text)  # Only a cluster resolves these names.
+    (tmp_path / "pod.yml").write_text(text.replace(" /data/", f" {tmp_path}/"))
+    variables = {"POD_NAME": "kvferry-0", "POD_NAMESPACE": "shop", "ADMIN_TOKEN": SECRET, "CLIENT_PASSWORD": SECRET}
+    done = subprocess.run([program(), "check", "--strict", tmp_path / "pod.yml"], env=variables, capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr.decode()
+
+
 def test_the_ring_forms_when_each_pod_starts_only_after_the_previous_one_is_ready(cluster):
     with cluster.hosts[3].entered():
         dns = NameServer(cluster.hosts[3].address)
@@ -188,6 +214,12 @@ def test_the_ring_forms_and_refills_a_pod_that_returns_at_another_address(cluste
     wait_for(lambda: pods[2].passes("readinessProbe"), WAIT_SECONDS, "the new pod is ready")
     pods[0].process.kill()
     wait_for(lambda: pods[2].redis("GET", "k") == b"$1\r\nv\r\n", WAIT_SECONDS, "the new pod completes a quorum")
+
+    # A Service moves only new connections, so a pod without a quorum must close the open ones.
+    with pods[2].host.entered(), RedisWire(pods[2].port("redis"), seconds=WAIT_SECONDS) as client:
+        assert client.value("AUTH", SECRET) == b"OK"
+        pods[1].process.freeze()
+        client.expect_closed()
 
 
 @pytest.mark.parametrize(("file", "write", "read"), [
