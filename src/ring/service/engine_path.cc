@@ -335,7 +335,7 @@ ring::Action EnginePath::action_of(const redis::Request& request, ring::Path pat
                                    ring::Action plain) const {
   using enum ring::Action;
   const redis::Command& command = request.command;
-  if (request.database != 0 && !database_refusal(routing_.databases, request.database).empty()) {
+  if (request.database != 0 && !database_refusal(routing_, request.database).empty()) {
     return Refuse;
   }
   if (command.has(redis::Trait::AllKeys) && is_versioned() &&
@@ -370,7 +370,7 @@ bool EnginePath::empties_stores(const memcache::Request& request) const {
 }
 
 void EnginePath::refuse(call::Call& call, const redis::Request& request) const {
-  const std::string_view refusal = database_refusal(routing_.databases, request.database);
+  const std::string_view refusal = database_refusal(routing_, request.database);
   ring::reject_redis(call, refusal.empty() ? module_refusal_of(request) : refusal);
 }
 

@@ -67,7 +67,6 @@ class EnginePath final : private call::ReplySink {
   void note_script_command(const redis::Request& request);
   void note_unversioned_script(const redis::Request& request);
 
-  const DatabaseLimits& databases() const noexcept { return routing_.databases; }
   /// Whether a log can serve the keys of `bucket`, which may be null.
   bool may_log(const ring::BucketType* bucket) const;
   /// Returns a part of a transaction, without a stand-in. It is valid until the next call.

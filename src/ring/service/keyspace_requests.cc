@@ -6,6 +6,7 @@
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "ring/engine/state/operation.h"
+#include "ring/engine/state/surroundings.h"
 #include "ring/service/redis_operation.h"
 
 namespace kvferry::convergence {
@@ -39,6 +40,15 @@ std::string_view database_refusal(const DatabaseLimits& limits, std::uint32_t da
                                  : "ERR DB index is out of range: a store of the ring lacks this "
                                    "database; select a lower one, or upgrade the members that run "
                                    "release 0.4.0 or earlier";
+}
+
+std::string_view database_refusal(const Routing& routing, std::uint32_t database) {
+  const bool is_starting = routing.phase < Phase::Enforced || !routing.is_store_ready;
+  if (database != 0 && routing.databases.count == 0 && is_starting) {
+    return "LOADING this ring node does not know the ring's databases yet; try again, and see "
+           "`kvferry ring status`";
+  }
+  return database_refusal(routing.databases, database);
 }
 
 std::optional<KeyQuery> key_query_of(const redis::Request& request) {

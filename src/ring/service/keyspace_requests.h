@@ -12,8 +12,13 @@
 
 namespace kvferry::convergence {
 
+struct Routing;
+
 /// Returns the error for a request in `database`, or "" if the ring has that database.
 std::string_view database_refusal(const DatabaseLimits& limits, std::uint32_t database);
+/// The same for a client's request. While the node does not know the databases yet, the error is
+/// one that client libraries retry.
+std::string_view database_refusal(const Routing& routing, std::uint32_t database);
 
 /// Translates the scans, KEYS, DBSIZE, RANDOMKEY and FLUSHDB. Returns nothing for other commands,
 /// and for a wrong cursor or number of arguments. The stores check the options of a scan.

@@ -8,6 +8,7 @@ from support.converging_ring import CONTENTS_SCRIPT, ConvergingRing, write_every
 from support.pooled_ring import TwoServers
 from support.process import IS_SANITIZED
 from support.ring import engine_in_turn
+from support.ring_shapes import ShapedRing, on_shapes
 
 
 def selecting(client, database: int):
@@ -110,3 +111,25 @@ def test_flushdb_is_for_the_users_who_are_allowed_it(tmp_path):
         assert "NOPERM" in str(client.value("FLUSHDB")) and client.value("GET", "k") == b"1"
         assert client.value("AUTH", "app", "a") == client.value("FLUSHDB") == b"OK" and client.value("GET", "k") is None
         assert "NOPERM" in str(client.value("FLUSHALL"))
+
+
+@on_shapes()
+def test_a_node_that_does_not_know_the_databases_yet_lets_its_clients_retry(tmp_path, shape):
+    with ShapedRing(tmp_path, shape) as ring:
+        first, *others = ring.nodes
+        # With the Sentinel port, a lone node would soon turn all clients away.
+        for setting in ("sentinel_listen", "primary_listen"):
+            first.edit(setting, "# " + setting)
+        ring.start(first)
+        with selecting(ring.client(first), 1) as client:
+            for words in (["SET", "k", "v"], ["DBSIZE"], ["EVAL", "return 1", 1, "k"], ["WATCH", "k"], ["BLPOP", "k", 1]):
+                assert client.command(*words).startswith(b"-LOADING") or (words[0] == "BLPOP" and not shape.has_servers), words
+        ring.start_all(others)
+        ring.crash(first)
+        ring.start(first)
+        with selecting(ring.client(first), 1) as client:
+            def is_stored():
+                reply = client.command("SET", "k", "v")
+                assert b"only database 0" not in reply
+                return reply == b"+OK\r\n"
+            ring.wait(is_stored, "the restarted node serves database 1")

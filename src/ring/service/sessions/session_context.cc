@@ -23,8 +23,7 @@ std::string_view SessionContext::place(std::span<const std::string_view> names,
       return "ERR kvferry: transactions and blocking commands cannot use a key whose bucket type "
              "has fewer replicas or its own `ordering_datacenter`";
     }
-    if (const auto error = database_refusal(host.engine_path().databases(), database_of(name));
-        !error.empty()) {
+    if (const auto error = database_refusal(routing, database_of(name)); !error.empty()) {
       return error;
     }
     terms.range = group;
