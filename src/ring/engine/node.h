@@ -126,7 +126,7 @@ struct Node final : private JobRunner,
   Dispatcher dispatcher{context, directory, transport, routes, batches, waits};
 
   BrowseService browse_service{context, replica, anti_entropy, directory, logs, routes};
-  ColdStart cold_start{context, recovery, directory};
+  ColdStart cold_start{context, phases, protocol, recovery, directory};
   Exports exports{context, directory, logs, browse_service};
 
  private:

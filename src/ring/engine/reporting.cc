@@ -338,8 +338,12 @@ Routing::Releases releases_of(const NodeContext& node) {
     }
     are_all_known = are_all_known && is_known;
   }
-  return are_all_known || node.state.get().tail ? Routing::Releases::Current
-                                                : Routing::Releases::Unknown;
+  // Caches that have started cold cannot learn an absent member's release, and would otherwise
+  // refuse scripts for as long as it stays away.
+  const bool has_started_cold = node.state.opening().is_volatile && !node.members.list().exists() &&
+                                !node.state.epoch().is_zero();
+  return are_all_known || node.state.get().tail || has_started_cold ? Routing::Releases::Current
+                                                                    : Routing::Releases::Unknown;
 }
 
 }  // namespace

@@ -155,7 +155,8 @@ bool Identity::may_give_up_solo_data() const {
 
 /// Whether a node without an id may take this list. An empty node takes the list of the ring that
 /// it has chosen. One with versions needs proof that they are from that ring: it has accepted the
-/// id, or the list records its store's incarnation.
+/// id, or the list records its store's incarnation. Caches that have started cold have lost the id,
+/// so for them it suffices that the list has the address at which they are called.
 bool Identity::may_adopt(const MemberList& list, std::optional<RingId> ring_to_join) const {
   if (list.version.ring_id == context_.state.pending_id) {
     return true;
@@ -167,9 +168,11 @@ bool Identity::may_adopt(const MemberList& list, std::optional<RingId> ring_to_j
   if (listed == nullptr || listed->incarnation.is_zero()) {
     return false;
   }
+  const bool may_have_lost_id =
+      may_give_up_solo_data() || (context_.facts.is_volatile && began_empty());
   return listed->incarnation == stored_incarnation_ ||
          listed->incarnation == context_.facts.incarnation ||
-         (may_give_up_solo_data() && contacts_.was_dialed_at(listed->address));
+         (may_have_lost_id && contacts_.was_dialed_at(listed->address));
 }
 
 const MemberList* Identity::find_better_list() const {

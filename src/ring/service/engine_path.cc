@@ -285,8 +285,10 @@ const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::
 
 void EnginePath::compose(const call::Origin& origin, const redis::Request& request,
                          Operation::Kind kind) {
-  request_.wants_resp3 = request.version != resp::Version::Two && routing_.has_member_list &&
-                         has_own_reply_types(request.command);
+  request_.wants_resp3 =
+      request.version != resp::Version::Two &&
+      (routing_.has_member_list || routing_.releases == Routing::Releases::Current) &&
+      has_own_reply_types(request.command);
   base::name_keys(request.database, request_.keys, names_);
   if (kind == Operation::Kind::Overwrite) {
     request_.command =

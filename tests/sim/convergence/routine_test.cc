@@ -173,6 +173,21 @@ TEST_P(Routine, ACacheStartsColdWhenAnAbsentMemberBlocksARecovery) {
   EXPECT_EQ(stage.run.violation(), "");
 }
 
+TEST_P(Routine, AMajorityOfEmptyCachesStartsColdAndTheAbsentMemberFollows) {
+  LogStage stage(GetParam(), cache_layout());
+  stage.simulation.faults().inject(Fault::Isolation, stage.node(2), Millis(40'000));
+  stage.run_for(Millis(1'000));
+  restart(stage, 0);
+  restart(stage, 1);
+  stage.run_for(Millis(30'000));
+  stage.ask(1, Kind::Set);
+  stage.run_for(Millis(10'000));
+  EXPECT_TRUE(stage.simulation.await_serving());
+  EXPECT_FALSE(stage.stored(2, 'd').is_present());
+  EXPECT_TRUE(stage.stored(2).is_present());
+  EXPECT_EQ(stage.run.violation(), "");
+}
+
 TEST_P(Routine, ACacheKeepsItsKeysIfOnlyTheRestartedNodeMissesAMember) {
   LogStage stage(GetParam(), cache_layout());
   stage.simulation.faults().cut(stage.node(1), stage.node(2), Millis(30'000));

@@ -1,20 +1,39 @@
 #include "ring/engine/keyspace/cold_start.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/keyspace/flush_poll.h"
+#include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/engine/state/phases.h"
 
 namespace kvferry::convergence {
 
+bool ColdStart::is_blocked() const {
+  if (!node_.state.is_ready() || !node_.state.get().complete.empty()) {
+    return false;
+  }
+  if (node_.state.get().phase != Phase::Waiting) {
+    return directory_.is_on() && !recovery_.is_running() && !recovery_.obstacle().empty();
+  }
+  // Keys from before the start, or a member without convergence, show a ring that is only switching
+  // convergence on. It must keep its keys, and that member.
+  const auto lacks_convergence = [this](NodeId id) {
+    return node_.peers.at(id).link == LinkState::Incapable;
+  };
+  return !node_.state.opening().has_data && !directory_.layout()->ranges.empty() &&
+         phases_.disagreement().empty() &&
+         std::ranges::none_of(node_.roster.others(), lacks_convergence);
+}
+
 std::vector<NodeId> ColdStart::find_starters() const {
-  const bool is_blocked = node_.state.is_ready() && node_.state.get().complete.empty() &&
-                          !recovery_.is_running() && !recovery_.obstacle().empty();
   // An epoch covers the whole ring, so it would also erase ranges and datacenters that are healthy.
-  if (!is_blocked || !directory_.is_on() || !node_.layout().is_one_group() ||
-      node_.members.is_excluded() || node_.peers.lacks_flush_protocol()) {
+  if (!is_blocked() || !node_.layout().is_one_group() || node_.members.is_excluded() ||
+      node_.peers.lacks_flush_protocol()) {
     return {};
   }
   const Range& range = node_.layout().ranges().front();
@@ -40,15 +59,25 @@ std::vector<NodeId> ColdStart::find_starters() const {
 void ColdStart::step() {
   const std::vector<NodeId> starters = find_starters();
   const base::SteadyTime now = node_.environment.now();
+  const bool is_unversioned = node_.state.get().phase == Phase::Waiting;
+  if (std::exchange(was_unversioned_, is_unversioned) && !is_unversioned && due_at_) {
+    // An unversioned write that is still in flight must not reach a store after it is emptied.
+    due_at_ = std::max(*due_at_, now + node_.settings.switch_delay);
+  }
   if (starters.empty()) {
-    blocked_since_.reset();
+    due_at_.reset();
     return;
   }
-  blocked_since_ = blocked_since_.value_or(now);
-  if (now - *blocked_since_ < node_.settings.status_interval * kIntervalsBeforeColdStart) {
+  due_at_ = due_at_.value_or(now + (node_.settings.status_interval * kIntervalsBeforeColdStart));
+  if (now < *due_at_) {
     return;
   }
-  blocked_since_.reset();
+  if (is_unversioned) {
+    phases_.enter(Phase::Enforced);
+    protocol_.begin();
+    return;
+  }
+  due_at_.reset();
   const auto have_all_consented = [count = starters.size()](const FlushReplies& replies) {
     return FlushCheck(replies, false).consenting.size() == count;
   };
@@ -60,6 +89,8 @@ void ColdStart::step() {
 }
 
 void ColdStart::start(const std::vector<NodeId>& starters) {
+  // A minority could serve beside the others, and both sides would grant the same lock.
+  KVF_CHECK(2 * starters.size() > node_.layout().ranges().front().owners.size());
   node_.log(base::LogLevel::Warning,
             "the cache cannot recover without an absent member, so the ring starts empty",
             {{"reason", recovery_.obstacle()}});

@@ -174,7 +174,11 @@ bool Peers::lacks_flush_protocol() const {
 bool Peers::are_caches(const Range& range) const {
   return std::ranges::all_of(range.owners, [this](const Owner& owner) {
     const auto known = incarnations_.find(owner.id);
-    return known != incarnations_.end() && known->second.is_volatile;
+    if (known == incarnations_.end()) {
+      // Caches that have all restarted know nothing of an absent member, and have no list either.
+      return state_.opening().is_volatile && !members_.list().exists();
+    }
+    return known->second.is_volatile;
   });
 }
 

@@ -171,6 +171,24 @@ TEST(RingChoice, ARingOfOneGivesItsDataUpOnlyIfItBeganEmpty) {
   }
 }
 
+TEST(RingChoice, OnlyACacheTakesItsLostIdBackAndOnlyAtItsListedAddress) {
+  const auto id_taken = [](bool is_cache, const std::string& address) {
+    Rig rig("bc");
+    rig.open_empty();
+    rig.host.local.is_versioned = rig.host.local.has_versions = true;
+    rig.host.local.is_volatile = is_cache;
+    rig.run();
+    const Hello member = hello_of('c', with_incarnation(list_of("abc"), 'a', Stamp::at(2)));
+    rig.start("c", member);
+    rig.call(member, address);
+    rig.run();
+    return ring_id(rig);
+  };
+  EXPECT_EQ(id_taken(true, "a"), kRing);
+  EXPECT_EQ(id_taken(false, "a"), 0U);
+  EXPECT_EQ(id_taken(true, "elsewhere"), 0U);
+}
+
 TEST(RingChoice, ANodeNeverTakesASecondId) {
   Rig rig(list_of("abc"));
   rig.start("b", restarted(hello_of('b', list_of("abc", kOtherRing))));

@@ -88,12 +88,16 @@ Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
     return Compatibility::OtherRules;
   }
   if (status.has_switched()) {
-    enter(std::max(phase(), LogPhase::Draining));
+    begin();
     if (status.log) {
       failover_.absorb(status.log->failover.ordering);
     }
   }
   return Compatibility::Compatible;
+}
+
+void ProtocolSwitch::begin() {
+  enter(std::max(phase(), LogPhase::Draining));
 }
 
 void ProtocolSwitch::enter(LogPhase phase) {

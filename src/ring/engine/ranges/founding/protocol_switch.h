@@ -34,6 +34,8 @@ class ProtocolSwitch {
   Compatibility absorb(NodeId sender, const NodeStatus& status);
   /// The Node calls it whenever it wakes.
   void step();
+  /// Begins the switch without the members that are absent. The others follow.
+  void begin();
   /// Returns `done`, for which the switch waits if it has not begun yet.
   OperationHandler await(OperationHandler done);
 
