@@ -1,5 +1,5 @@
-"""A ring of two datacenters stays strictly serializable under faults, wrong clocks and changes of membership. So does the default
-ring under kills, pauses and partitions, and its locks and rate limits hold.
+"""A ring of two datacenters stays strictly serializable under faults, wrong clocks and changes of membership. So does each
+shape under kills, pauses and partitions, and its locks and rate limits hold.
 
 Each kind of event occurs once, and random ones follow until KVFERRY_FAULT_SECONDS have passed. KVFERRY_HISTORY_SEED selects
 other events and requests. With `-s` the test prints each event and a summary.
@@ -19,7 +19,8 @@ from support.converging_ring import name_of
 from support.faulty_ring import PARTITIONS, FaultyRing, frozen, killed, store_emptied, store_frozen
 from support.lock_history import LockWorkload
 from support.ring import engine_in_turn
-from support.serial_history import ALL_FORMS, STORE_FORMS, UPDATES, SerialWorkload
+from support.ring_shapes import ShapedRing, on_shapes
+from support.serial_history import ALL_FORMS, UPDATES, SerialWorkload
 
 SECONDS = float(os.environ.get("KVFERRY_FAULT_SECONDS", "20"))
 DEFAULT_RING_SECONDS = float(os.environ.get("KVFERRY_FAULT_SECONDS", "0"))
@@ -143,18 +144,17 @@ def test_faults_cause_no_anomaly_and_the_stores_end_equal(tmp_path):
         assert all(each.successes for each in unordered) and any(key.startswith("unordered") for key in contents)
 
 
-@pytest.mark.parametrize("kind", ["durable-redis", pytest.param("embedded-redis", marks=pytest.mark.slow)])
-def test_scripts_keep_locks_and_limits_under_faults(tmp_path, kind):
+@on_shapes()
+def test_scripts_keep_locks_and_limits_under_faults(tmp_path, shape):
     if refusal := namespaces.refusal():
         print("partitions are left out, because network namespaces cannot be made here: " + refusal)
     chance, end = random.Random(SEED), time.monotonic() + DEFAULT_RING_SECONDS
     faults = [killed, frozen, *([] if refusal else PARTITIONS[:-1])]
     pending = faults[:3]
-    defaults = {"timeout": None, "repair_interval": None}  # Without these keys, the nodes have the settings of `ring init`.
-    with FaultyRing(tmp_path, engine_in_turn(SEED), kind=kind, has_network=not refusal, **defaults) as ring:
-        ring.start_all()
-        connectors = [functools.partial(ring.client, node) for node in ring.nodes * 2]
-        serial, other = (SerialWorkload(list(map(ring.serial_client, ring.nodes)), STORE_FORMS, seed=SEED + database,
+    with ShapedRing(tmp_path, shape, engine=SEED, workers=2, has_network=not refusal) as ring:
+        nodes = ring.start_all().site()  # Another site reads its own replicas, which may be behind.
+        connectors = [functools.partial(ring.client, node) for node in nodes * 2]
+        serial, other = (SerialWorkload(list(map(ring.serial_client, nodes)), ring.forms, seed=SEED + database,
                                         pause_seconds=0.03, database=database) for database in (0, 1))
         with serial, other:
             with LockWorkload(connectors, SEED) as locks:

@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from support.ring import engine_in_turn
-from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes
+from support.ring_shapes import SHAPES, ShapedRing, on_shapes
+from support.trial_ring import DOUBT, RECOVERY, change_attributes
 
 FSYNC_MS = 1200
 STEP_SECONDS = 2
@@ -44,8 +44,8 @@ class Application:
         self.ring.wait_stored(self.values)
 
     def check(self):
-        """Each running node takes a write, and returns all that was acknowledged."""
-        for node in self.ring.running():
+        """Each running node of the first site takes a write, and returns all that was acknowledged. Another site may lag."""
+        for node in self.ring.site():
             self.write(node)
             assert self.ring.read(node, self.values) == self.values
         self.check_logs()
@@ -135,11 +135,15 @@ def slow_disks(ring, application):
     application.values["slow"] = b"paid"
 
 
-EVERY_STORE = [orderly_restart, kill, changed_attributes, new_mount_namespace, clock_steps_on_the_leader,
-               clock_steps_on_a_follower]
-# Elections take longer for a while after slow disks, so those come last.
-EVENTS = {"durable": [*EVERY_STORE, new_mount_namespace_with_everysec, slow_disks],
-          "redis": [*EVERY_STORE, redis_restart, redis_restart_without_keys, host_restart_without_keys, slow_disks]}
+NO_FILES = {"memory": "it has no files"}
+NO_RESTART = {"memory": "a restart empties its store, which test_ring_of_caches.py covers"}
+NO_SERVER = dict.fromkeys(["durable", "memory"], "it has no server")
+ONLY_DURABLE = dict.fromkeys(["redis", "memory", "managed"], "it has no `durable_fsync`")
+# Each event has the shapes that it leaves out. Elections take longer for a while after slow disks, so those come last.
+EVENTS = {orderly_restart: NO_RESTART, kill: NO_RESTART, changed_attributes: NO_FILES, new_mount_namespace: NO_FILES,
+          clock_steps_on_the_leader: {}, clock_steps_on_a_follower: {}, new_mount_namespace_with_everysec: ONLY_DURABLE,
+          redis_restart: NO_SERVER, redis_restart_without_keys: NO_SERVER, host_restart_without_keys: NO_SERVER,
+          slow_disks: NO_FILES}
 
 
 class SharedRing:
@@ -153,15 +157,15 @@ class SharedRing:
         self._kind = self._application = None
 
     @contextlib.contextmanager
-    def borrowed(self, store: str, is_host_down: bool):
-        if self._kind != (store, is_host_down):
+    def borrowed(self, shape, is_host_down: bool):
+        if self._kind != (shape, is_host_down):
             self.close()
-            ring = self._ends.enter_context(TrialRing(self._folders.mktemp(store), engine_in_turn(is_host_down), store,
-                                                      fsync_ms=FSYNC_MS, has_clocks=True))
+            ring = self._ends.enter_context(ShapedRing(self._folders.mktemp(shape.store), shape, engine=is_host_down,
+                                                       fsync_ms=FSYNC_MS, has_clocks=True))
             self._application = Application(ring.start_all())
         self._kind = None
         yield self._application.ring, self._application
-        self._kind = (store, is_host_down)
+        self._kind = (shape, is_host_down)
 
     def close(self):
         self._ends.close()
@@ -173,14 +177,15 @@ def fixture_shared(tmp_path_factory):
         yield shared
 
 
-@pytest.mark.parametrize("store, is_host_down, event", [
-    pytest.param(store, is_host_down, event, id="%s-%s-%s" % (store, "one_down" if is_host_down else "all_up", event.__name__))
-    for store, events in EVENTS.items() for is_host_down in (False, True) for event in events])
-def test_a_majority_of_intact_hosts_serves_and_loses_nothing(shared, store, is_host_down, event):
+@pytest.mark.parametrize("shape, is_host_down, event", [
+    pytest.param(shape, is_host_down, event, marks=shape.marks(**left_out),
+                 id="%s-%s-%s" % (shape, "one_down" if is_host_down else "all_up", event.__name__))
+    for shape in SHAPES for is_host_down in (False, True) for event, left_out in EVENTS.items()])
+def test_a_majority_of_intact_hosts_serves_and_loses_nothing(shared, shape, is_host_down, event):
     if event in (new_mount_namespace, new_mount_namespace_with_everysec):
         if subprocess.run([*OWN_MOUNTS, "true"], capture_output=True, check=False).returncode != 0:
             pytest.skip("no mount namespace can be made here")
-    with shared.borrowed(store, is_host_down) as (ring, application):
+    with shared.borrowed(shape, is_host_down) as (ring, application):
         application.watch_for(RECOVERY, DOUBT)
         absent = ring.leader_first()[1:2] if is_host_down else []
         ring.crash(*absent)
@@ -196,8 +201,9 @@ def test_a_majority_of_intact_hosts_serves_and_loses_nothing(shared, store, is_h
         ring.wait_stored(application.values)
 
 
-def test_a_ring_whose_servers_all_restart_without_keys_becomes_healthy(tmp_path):
-    with TrialRing(tmp_path, engine_in_turn(0), "redis") as ring:
+@on_shapes(**NO_SERVER)
+def test_a_ring_whose_servers_all_restart_without_keys_becomes_healthy(tmp_path, shape):
+    with ShapedRing(tmp_path, shape) as ring:
         leader = ring.start_all().leader()
         assert [ring.ask(leader, "RPUSH", "jobs", "last"), ring.ask(leader, "LPOP", "jobs")] == [1, b"last"]
         ring.wait_equal()

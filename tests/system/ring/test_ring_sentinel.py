@@ -1,4 +1,7 @@
-"""Without `primary_listen`, the port `sentinel_listen` describes the ring as a primary without replicas."""
+"""The port `sentinel_listen`. Without `primary_listen`, it describes the ring as a primary without replicas.
+
+The tests of its protocol and its settings take no shape, because they need files that `ring init` does not write.
+"""
 
 import contextlib
 import re
@@ -13,6 +16,7 @@ from support.faulty_ring import cannot_accept, cut_from_one, frozen, upgraded_in
 from support.kvferry import run
 from support.redis import ReplyError, request, value_of
 from support.ring import engine_in_turn
+from support.ring_shapes import ShapedRing, on_shapes
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
 
 
@@ -145,27 +149,29 @@ def test_the_port_outlasts_a_reload_and_an_upgrade_in_place(tmp_path):
             assert client.value("SET", "k", "v") == b"OK"
 
 
-def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_clients_away(tmp_path):
-    with SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis") as ring:
+@on_shapes()
+def test_a_new_primary_is_published_and_a_node_without_a_quorum_sends_its_clients_away(tmp_path, shape):
+    with ShapedRing(tmp_path, shape, workers=2) as ring:
         old = ring.start_all().wait_preferred_leaders().wait_primary()
-        last, other = ring.others(old)
+        last, *others = ring.site(without=old)
         with ring.sentinel(last) as sentinel, ring.client(last) as client:
             assert sentinel.value("SUBSCRIBE", "+switch-master") == [b"subscribe", b"+switch-master", 1]
             ring.kill(old)
             *head, message = value_of(sentinel.receive_reply())
             assert head == [b"message", b"+switch-master"]
-            assert message.decode() in ["ring 127.0.0.1 %d 127.0.0.1 %d" % (old.client_port, node.client_port)
-                                        for node in (last, other)]
+            assert message.decode() in ["ring %s %d %s %d" % (old.peer_host, old.named_port, node.peer_host, node.named_port)
+                                        for node in ring.site()]
             assert client.value("SET", "k", "v") == b"OK"
-            ring.kill(other)
+            ring.crash(*others)
             client.expect_closed()
             sentinel.expect_closed()
         refusal = ring.wait(lambda: ring.refusal_of(last), "the node turns clients away")
         assert refusal.startswith("LOADING this ring node cannot serve (no_quorum)")
         assert ring.ask_sentinel(last, "HELLO", 3) is None and ring.readiness(last) == "no_quorum"
-        ring.start_all([old, other])
+        ring.start_all([old, *others])
         with ring.client(ring.wait_primary()) as client:
-            assert client.value("GET", "k") == b"v"
+            may_lose_all_replicas = shape == ("memory", "several_ranges")
+            assert client.value("GET", "k") in ([b"v", None] if may_lose_all_replicas else [b"v"])
 
 
 def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_again_at_dc_one(tmp_path):
@@ -189,8 +195,9 @@ def test_a_follower_that_loses_its_peers_announces_nothing_and_admits_clients_ag
                 assert ring.ask_sentinel(lone, "PING") is None
 
 
-def test_a_node_that_starts_alone_turns_clients_away_until_its_peers_run(tmp_path):
-    with SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis") as ring:
+@on_shapes()
+def test_a_node_that_starts_alone_turns_clients_away_until_its_peers_run(tmp_path, shape):
+    with ShapedRing(tmp_path, shape, engine=1, workers=2) as ring:
         first, *others = ring.nodes
         ring.start(first)
         assert ring.ask_sentinel(first, "PING") is None

@@ -12,6 +12,7 @@ from support.frameworks import JobQueue
 from support.kvferry import run
 from support.process import wait_for
 from support.ring import engine_in_turn
+from support.ring_shapes import ShapedRing, on_shapes
 from support.sentinel_ring import SentinelRing
 from support.sentinel_writers import REPLAYS, acknowledged, start_writer, wait_for_writes
 from support.trial_node import PATIENCE_SECONDS, init_ring, start_node, trial_host, wait_healthy
@@ -21,24 +22,14 @@ PROGRAMS = ["ioredis.js", "node_redis.js", "redis_py.py", "redis.rb", "predis.ph
 JOBS = 10000 if os.environ.get("KVFERRY_SLOW") else 200
 
 
-@pytest.mark.parametrize("fault, role, has_primary_port", [
-    (killed, "primary", True), (frozen, "primary", True), (cut_off, "primary", True), (cut_off, "follower", True),
-    (killed, "primary", False),
-    *(pytest.param(*case, True, marks=pytest.mark.slow)
-      for case in [(killed, "follower"), (frozen, "follower"), (cannot_accept, "primary"), (cannot_accept, "follower"),
-                   (unplugged, "primary"), (unplugged, "follower")])])
-def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role, has_primary_port):
-    has_network = fault not in (killed, frozen)
-    if has_network and (refusal := namespaces.refusal()):
-        pytest.skip("no namespaces can be made here (%s)" % refusal)
-    with SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)), has_primary_port,
-                      has_network=has_network) as ring, contextlib.ExitStack() as ends:
+def check_clients_through(fault, role: str, ring):
+    with ring, contextlib.ExitStack() as ends:
         primary = ring.start_all().wait_preferred_leaders().wait_primary()
         victim = primary if role == "primary" else ring.others(primary)[0]
         writers = {}
         for name in PROGRAMS + REPLAYS:
             with ring.outside():
-                writers[name] = start_writer(name, tmp_path, SENTINELS=ring.sentinels(first=victim),
+                writers[name] = start_writer(name, ring.folder, SENTINELS=ring.sentinels(first=victim),
                                              TIMEOUTS="1" if fault in (frozen, unplugged) else "")
             ends.callback(writers[name].kill)
         wait_for_writes(writers)
@@ -56,6 +47,25 @@ def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role, h
             for name, writer in writers.items():
                 keys = ["%s:%s" % (name, number) for number in acknowledged(writer)]
                 assert client.value("EXISTS", *keys) == len(keys), name
+
+
+@on_shapes()
+def test_clients_write_while_their_primary_is_killed(tmp_path, shape):
+    check_clients_through(killed, "primary", ShapedRing(tmp_path, shape, workers=2))
+
+
+@pytest.mark.parametrize("fault, role, has_primary_port", [
+    (frozen, "primary", True), (cut_off, "primary", True), (cut_off, "follower", True), (killed, "primary", False),
+    *(pytest.param(*case, True, marks=pytest.mark.slow)
+      for case in [(killed, "follower"), (frozen, "follower"), (cannot_accept, "primary"), (cannot_accept, "follower"),
+                   (unplugged, "primary"), (unplugged, "follower")])])
+def test_clients_write_while_their_first_sentinel_fails(tmp_path, fault, role, has_primary_port):
+    """These cases take no shape, because they vary how a library notices a failure, in which the store has no part."""
+    has_network = fault not in (killed, frozen)
+    if has_network and (refusal := namespaces.refusal()):
+        pytest.skip("no namespaces can be made here (%s)" % refusal)
+    check_clients_through(fault, role, SentinelRing(tmp_path, engine_in_turn(len(fault.__name__)), has_primary_port,
+                                                    has_network=has_network))
 
 
 def leader_among(hosts: list) -> str:

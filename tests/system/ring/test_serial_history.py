@@ -144,6 +144,7 @@ def test_two_databases_with_the_same_keys_have_separate_histories(tmp_path, io, 
 
 @pytest.mark.parametrize("number, kind", enumerate(["redis", "embedded-redis", "durable-redis"]))
 def test_a_ring_without_faults(tmp_path, number, kind):
+    """Its racks have different tokens, unlike any shape. test_range_log_faults.py checks the histories of the shapes."""
     with FaultyRing(tmp_path, engine_in_turn(number), {"dc/a": 2, "dc/b": 1, "dc/c": 1}, kind) as ring:
         ring.start_all()
         forms = ALL_FORMS if kind == "redis" else STORE_FORMS
