@@ -14,7 +14,7 @@ set(KVFERRY_JOINT_UNITS
 
 # These modules start, configure, repair and report on a server, and no data request passes through their code, apart from forwarding
 # calls. A release build compiles them with -O1, which takes two thirds of the time of -O2.
-set(KVFERRY_CONTROL_MODULES takeover topology ring_gossip ring_discovery ring_hints ring_members ring_repair ring_backup
+set(KVFERRY_CONTROL_MODULES takeover topology ring_managed ring_gossip ring_discovery ring_hints ring_members ring_repair ring_backup
   config mcrouter admin stats runtime embed cli)
 
 # Sets <result> to the library that has the code of <module>: that of the first module in its unit.

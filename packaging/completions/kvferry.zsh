@@ -18,7 +18,7 @@ _kvferry_ring() {
   (( CURRENT == 2 )) && _describe action actions
   case $words[2] in
     init)
-      _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable memory redis memcached)' \
+      _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable managed memory redis memcached)' \
         '--tls[make certificates]' '--client-tls[use TLS for clients]' \
         '--passwords[make passwords]' '--home[directory on each host]:directory:' \
         '--new-authority[with --from: replace the authority]' \

@@ -51,10 +51,12 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
              "name their CA in peer_tls_ca");
   }
   for (const auto& [key, place] : file.key_places) {
-    if (key != "hint_dir" && key != "durable" && key != "noxu_path") {
+    if (key != "hint_dir" && key != "durable" && key != "noxu_path" && key != "managed") {
       continue;
     }
-    const std::string& path = key == "hint_dir" ? node.convergence.hint_dir : file.durable.path;
+    const std::string& path = key == "hint_dir"  ? node.convergence.hint_dir
+                              : key == "managed" ? node.managed.directory
+                                                 : file.durable.path;
     if (auto problem = find_path_mistake(path, place)) {
       loaded.problems.push_back(*std::move(problem));
     }

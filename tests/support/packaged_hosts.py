@@ -12,6 +12,7 @@ import subprocess
 from pathlib import Path
 
 from support.kvferry import ROOT, SANITIZER_REPORTS, program
+from support.managed_ring import kill_servers_in
 from support.mounts import with_folders
 from support.namespaces import Network
 
@@ -86,4 +87,6 @@ class PackagedHosts:
                 os.kill(int(file.read_text()), signal.SIGKILL)
             except ProcessLookupError:
                 crashed.append(file)
+        for data in self.folder.glob("10.*/var/lib/kvferry/data"):
+            kill_servers_in(data)
         assert not crashed and not [log for log in self.logs() if any(report in log for report in SANITIZER_REPORTS)]

@@ -28,14 +28,6 @@ constexpr Key<NodeDraft> kDurableNodeKeys[] = {
     {kDurableMemoryKey, kField<NodeDraft, &RingNodeFile::durable, &DurableOptions::memory_bytes>},
 };
 
-void note_idle_store_key(const NodeDraft& draft, std::string_view key, std::string_view reason,
-                         Reader& reader) {
-  if (const Node::Entry* const entry = draft.node->find(key)) {
-    reader.note(Severity::Notice, *entry->key, "N04", key,
-                fmt::format("'{}' has no effect {}", key, reason));
-  }
-}
-
 /// Returns the key that names another store beside the durable one, or an empty text.
 std::string_view find_second_store(const NodeDraft& draft) {
   const auto has = [&](std::string_view key) { return draft.node->find(key) != nullptr; };

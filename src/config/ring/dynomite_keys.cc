@@ -14,6 +14,7 @@
 #include "config/ring/durable_node_keys.h"
 #include "config/ring/dynomite_reader.h"
 #include "config/ring/dynomite_writer.h"
+#include "config/ring/managed_node_keys.h"
 #include "config/ring/seed_reader.h"
 #include "config/tls_reader.h"
 
@@ -189,7 +190,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "servers",
       .type = ValueType::Servers,
       .doc = "The node's store, as one `host:port:weight [name]` or `/path:weight [name]`; the "
-             "weight is ignored. Required unless `store` or `durable` is set."},
+             "weight is ignored. Required unless `store`, `durable` or `managed` is set."},
      {read_store, write_store}},
     {{.name = "store",
       .type = ValueType::Text,
@@ -575,6 +576,7 @@ std::span<const Key<NodeDraft>> node_keys() {
   static const std::vector<Key<NodeDraft>> kAll = [] {
     std::vector<Key<NodeDraft>> keys(std::begin(kNodeKeys), std::end(kNodeKeys));
     keys.insert(keys.end(), durable_node_keys().begin(), durable_node_keys().end());
+    keys.insert(keys.end(), managed_node_keys().begin(), managed_node_keys().end());
     keys.insert(keys.end(), convergence_keys().begin(), convergence_keys().end());
     return keys;
   }();

@@ -15,6 +15,7 @@
 #include "config/pools/pool_reader.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/durable_node_keys.h"
+#include "config/ring/managed_node_keys.h"
 #include "config/ring/seed_reader.h"
 #include "config/ring/sentinel_check.h"
 #include "config/syntax/address_text.h"
@@ -88,9 +89,14 @@ void check_pair(const ring::PeerTls& tls, const Node& node, std::string_view key
   }
 }
 
-/// Checks the node's store, which is durable, one server that the node's own keys configure, or a
-/// pool with its own keys.
+/// Checks the node's store, which is managed, durable, one server that the node's own keys
+/// configure, or a pool with its own keys.
 void check_node_store(NodeDraft& draft, Reader& reader) {
+  if (draft.node->find("managed") != nullptr) {
+    check_managed_node(draft, reader);
+    return;
+  }
+  ignore_managed_node_keys(draft, reader);
   if (draft.is_noxu || draft.node->find("durable") != nullptr) {
     check_durable_node(draft, reader);
     return;
@@ -579,6 +585,14 @@ ring::NodeAddress parse_advertised(std::string_view text, std::uint16_t default_
 const Node& place_of(const NodeDraft& draft, std::string_view key) {
   const Node* const value = value_of(*draft.node, key);
   return value == nullptr ? *draft.name_node : *value;
+}
+
+void note_idle_store_key(const NodeDraft& draft, std::string_view key, std::string_view reason,
+                         Reader& reader) {
+  if (const Node::Entry* const entry = draft.node->find(key)) {
+    reader.note(Severity::Notice, *entry->key, "N04", key,
+                fmt::format("'{}' has no effect {}", key, reason));
+  }
 }
 
 std::string LoadedNodes::errors_text() const {

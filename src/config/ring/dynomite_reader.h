@@ -66,6 +66,9 @@ inline constexpr std::string_view kStoreServerKeys[] = {
 std::span<const Key<NodeDraft>> node_keys();
 /// Returns the part of node_keys() that configures `convergence: on`.
 std::span<const Key<NodeDraft>> convergence_keys();
+/// Reports that `key` has no effect, if the node has it. `reason` completes that sentence.
+void note_idle_store_key(const NodeDraft& draft, std::string_view key, std::string_view reason,
+                         Reader& reader);
 /// Reads a key that has no effect, and says so.
 void ignore_key(NodeDraft& draft, const Value& value, Reader& reader);
 

@@ -67,7 +67,9 @@ YamlValue write_node_address(const ring::NodeAddress& address) {
 
 YamlValue write_store(const RingNodeFile& file, const Writer& /*writer*/) {
   const ring::NodeAddress& store = file.node.store;
-  return store.is_set() ? yaml_block_list({yaml_scalar(store.to_string() + ":1")}) : YamlValue();
+  return store.is_set() && !file.node.managed.is_on()
+             ? yaml_block_list({yaml_scalar(store.to_string() + ":1")})
+             : YamlValue();
 }
 
 YamlValue write_tokens(const RingNodeFile& file, const Writer& /*writer*/) {

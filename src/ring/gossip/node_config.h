@@ -16,6 +16,7 @@
 #include "core/base/clock.h"
 #include "ring/gossip/seed_options.h"
 #include "ring/gossip/seeds.h"
+#include "ring/managed/managed_options.h"
 #include "ring/topology/bucket_types.h"
 #include "ring/topology/consistency.h"
 #include "ring/topology/convergence_options.h"
@@ -71,6 +72,7 @@ struct NodeConfig {
   NodeAddress sentinel_advertised{};
   NodeAddress store{};       // Unset if store_pool names the store.
   std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
+  ManagedOptions managed{};  // On if the node itself runs the server at `store`.
   StoreProtocol protocol = StoreProtocol::Redis;
   std::uint32_t backlog = 512;
   std::uint32_t clients_max = 0;  // 0: no limit.

@@ -27,6 +27,7 @@
 #include "proxy/backend/deletes/delete_log.h"
 #include "ring/discovery/polled_provider.h"
 #include "ring/discovery/provider.h"
+#include "ring/managed/server_directory.h"
 #include "ring/node/peer_tls.h"
 #include "server/runtime/scripts/script_trial.h"
 #include "server/runtime/stores/flash_tier.h"
@@ -142,6 +143,12 @@ class StartCheck {
     check_address(node.admin_listen, place("stats_listen"));
     if (node.convergence.is_on && node.convergence.has_hints) {
       check_hint_directory(node.convergence.hint_dir, place("hint_dir"));
+    }
+    if (node.managed.is_on()) {
+      const ring::ServerDirectory directory(node.managed.directory);
+      check_directory_of(directory.path(), place("managed"));
+      claim_path(directory.path(), place("managed"));
+      expect_here(directory.choose_program(node.managed.program), place("managed"));
     }
     if (node.secure != ring::SecureOption::None) {
       expect_here(dnode::RingKey::open(node.pem_key_file), place("pem_key_file"));

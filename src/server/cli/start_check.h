@@ -1,7 +1,8 @@
 // Finds what would make the start fail although the configuration's own text is valid.
 //
-// It reads secrets, keys and scripts, runs the scripts, and looks up the names of listeners. It
-// binds no address, contacts no server and writes no file, so it is safe beside a running kvferry.
+// It reads secrets, keys and scripts, runs the scripts, asks a managed store's program for its
+// version, and looks up the names of listeners. It binds no address, contacts no server and writes
+// no file, so it is safe beside a running kvferry.
 //
 // Threads: the main thread, before anything is started.
 #pragma once

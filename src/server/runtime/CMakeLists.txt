@@ -1,1 +1,1 @@
-kvferry_library(runtime DEPS base net takeover resp redis_commands http acl call watch pubsub observe flash store placement backend topology request fanout pool local durable route front ring_gossip lua config ring_discovery admin dashboard ring_node stats)
+kvferry_library(runtime DEPS base net takeover resp redis_commands http acl call watch pubsub observe flash store placement backend topology request fanout pool local durable route front ring_gossip ring_managed lua config ring_discovery admin dashboard ring_node stats)

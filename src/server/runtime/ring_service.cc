@@ -15,6 +15,11 @@ base::Result<void> RingService::check_reloadable(
                        "types cannot change while kvferry runs with or switches to 'convergence: "
                        "on'; one of them differs: restart it to change it");
   }
+  if (node && node_ != nullptr && node_->config().managed != node->managed) {
+    return base::Error(base::ErrorCode::Unsupported,
+                       "'managed', 'managed_program' and 'managed_config' cannot change while "
+                       "kvferry runs; restart it to change them");
+  }
   if (node.has_value() != (node_ != nullptr) ||
       (node && !ring::is_reloadable(node_->config(), *node))) {
     return base::Error(base::ErrorCode::Unsupported,
@@ -22,6 +27,25 @@ base::Result<void> RingService::check_reloadable(
                        "gossip_compat and store, but another setting of the node differs: restart "
                        "it to change it");
   }
+  return {};
+}
+
+base::Result<void> RingService::prepare_store(const std::optional<ring::NodeConfig>& node,
+                                              config::Model& model) {
+  if (!node || !node->managed.is_on()) {
+    return {};
+  }
+  if (managed_ == nullptr) {
+    auto opened = ring::ManagedServer::open(node->managed, *control_.log);
+    if (!opened) {
+      return base::Error(opened.error().code(),
+                         "pool '" + node->name + "': " + opened.error().text());
+    }
+    managed_ = std::move(opened).value();
+  }
+  config::PoolConfig& pool = model.pools.front();
+  KVF_CHECK(pool.is_ring() && pool.options.servers.size() == 1);
+  pool.options.servers.front().host = managed_->socket_path();
   return {};
 }
 
@@ -83,6 +107,9 @@ void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access)
     node_->reconfigure(node);
     return;
   }
+  if (managed_ != nullptr) {
+    managed_->start();
+  }
   if (convergence_ != nullptr) {
     convergence_->subscribe([this, mailbox = control_.loop->mailbox()](const auto& routing) {
       mailbox->post([this, directory = routing.directory, exclusion = routing.exclusion] {
@@ -94,10 +121,23 @@ void RingService::commit(const ring::NodeConfig& node, admin::DataAccess access)
   node_->start();
 }
 
-void RingService::stop_listening() {
+void RingService::step_down() {
   if (console_ != nullptr) {
     console_->stop_listening();
   }
+  if (managed_ != nullptr) {
+    managed_->release();
+  }
+}
+
+void RingService::maintain_store() {
+  if (managed_ != nullptr) {
+    managed_->maintain(control_.loop->now());
+  }
+}
+
+base::Result<void> RingService::stop_store(const std::function<bool()>& is_interrupted) {
+  return managed_ == nullptr ? base::Result<void>() : managed_->stop(is_interrupted);
 }
 
 void RingService::on_peer_arrived() {
@@ -161,6 +201,10 @@ void RingService::add_metrics_to(admin::MetricsModel& model) const {
 
 convergence::Report RingService::report() const {
   convergence::Report report = convergence_->report();
+  if (managed_ != nullptr && !managed_->failure().empty() &&
+      report.condition == convergence::Condition::StoreDown) {
+    report.blocked_by += "; " + managed_->failure();
+  }
   const base::WallTime now = base::WallTime::clock::now();
   for (const TlsWatch::Certificate& certificate : control_.tls->certificates()) {
     if (certificate.validity.expires_soon(now)) {

@@ -1,5 +1,6 @@
 // RingService: runs the server as a node of a ring, if its configuration makes it one. It connects
-// the NodeKeeper to the workers and to the Dynomite-compatible HTTP console.
+// the NodeKeeper to the workers and to the Dynomite-compatible HTTP console, and owns the managed
+// server.
 //
 // Threads: control.
 #pragma once
@@ -16,6 +17,7 @@
 #include "core/admin/metrics_model.h"
 #include "core/base/result.h"
 #include "ring/gossip/node_config.h"
+#include "ring/managed/managed_server.h"
 #include "ring/node/availability.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
@@ -44,14 +46,23 @@ class RingService final : private ring::ConvergenceControl {
 
   /// Fails with Unsupported if changing the running server to `node` needs a restart.
   base::Result<void> check_reloadable(const std::optional<ring::NodeConfig>& node) const;
+  /// If `node` has a managed store, this checks it and points the node's pool in `model` at its
+  /// socket. The server starts only in commit().
+  base::Result<void> prepare_store(const std::optional<ring::NodeConfig>& node,
+                                   config::Model& model);
   /// The first call opens the peer port and the console. Later calls read the certificates again.
   /// After an error nothing has changed; after a success the caller must call commit().
   base::Result<void> prepare(const ring::NodeConfig& node);
   /// The first call joins the ring, and must precede the workers' first listeners. Later calls
   /// apply a reloaded configuration. `access` guards backups and restores.
   void commit(const ring::NodeConfig& node, admin::DataAccess access = {});
-  /// Closes the console's listener. Its connections stay open.
-  void stop_listening();
+  /// Leaves the console's listener and the managed server to a successor. The console's connections
+  /// stay open.
+  void step_down();
+  /// Restarts a managed server that has ended. Call it several times a second.
+  void maintain_store();
+  /// Ends the managed server, unless a successor has it. The workers must have stopped.
+  base::Result<void> stop_store(const std::function<bool()>& is_interrupted);
 
   // Workers report these, and only after commit().
   void on_gossip(std::string_view payload) { node_->on_gossip(payload); }
@@ -97,6 +108,7 @@ class RingService final : private ring::ConvergenceControl {
   std::function<admin::MetricsModel()> collect_metrics_;
   OpenHints open_hints_;
   ring::OpenProvider open_provider_;
+  std::unique_ptr<ring::ManagedServer> managed_;   // Null with any other store.
   std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;

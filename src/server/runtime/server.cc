@@ -230,9 +230,13 @@ base::Result<void> Server::run() {
   control_loop().run();
   workers_.stop();
   durable_.close();
+  const base::Result<void> stopped = ring_.stop_store(options_.is_interrupted);
   const base::Result<void> saved = store_.save_snapshot();
   log().write(base::LogLevel::Notice, "app", "ended");
   log().flush();
+  if (!stopped) {
+    return stopped.error();
+  }
   return saved ? durable_.close_result() : saved;
 }
 
@@ -348,6 +352,9 @@ base::Result<void> Server::start_parts() {
   if (auto opened = handover_.open(); !opened) {
     return opened;
   }
+  if (auto prepared = ring_.prepare_store(running_.node, running_.model); !prepared) {
+    return prepared;
+  }
   return apply(running_);
 }
 
@@ -384,6 +391,9 @@ base::Result<void> Server::load_and_apply() {
   }
   if (auto allowed = ring_.check_reloadable(next->node); !allowed) {
     return allowed;
+  }
+  if (auto prepared = ring_.prepare_store(next->node, next->model); !prepared) {
+    return prepared;
   }
   return apply(std::move(next).value());
 }
@@ -577,7 +587,7 @@ void Server::drain() {
 void Server::step_down() {
   status_.is_draining = true;
   admin_.stop_listening();
-  ring_.stop_listening();
+  ring_.step_down();
   sentinel_.stop_listening();
   nutcracker_stats_.reset();
 }
@@ -589,6 +599,7 @@ void Server::tick() {
   log().flush();
   store_.maintain();
   durable_.maintain();
+  ring_.maintain_store();
   options_.on_tick();
   if (scripts_ != nullptr && !status_.is_draining) {
     scripts_->tick(workers_.all());

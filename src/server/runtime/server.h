@@ -104,7 +104,7 @@ class Server {
   /// once. After an error the server can only be destroyed.
   base::Result<void> start();
   /// Runs the control loop until a drain has finished, then writes the snapshot. start() must have
-  /// succeeded. The only error is a snapshot that could not be written, which is also logged.
+  /// succeeded. It fails if a store could not be saved or stopped, which is also logged.
   base::Result<void> run();
 
   // These return at once. run() carries them out in order, and logs any failure.

@@ -177,7 +177,8 @@ std::string try_change(const Place& place, const Setting& setting, std::string_v
   const front::RespOptions& asker = place.asker;
   if (!asker.pool.empty() && !asker.is_durable && front::is_server_setting(setting.name)) {
     return asker.is_ring
-               ? "kvferry: this is a setting of the servers; change it in every node's redis.conf"
+               ? "kvferry: this is a setting of the servers; change it in every node's "
+                 "managed_config or redis.conf"
                : "kvferry: this is a setting of the servers; use KVFERRY BACKEND <label> CONFIG "
                  "SET";
   }

@@ -1,4 +1,4 @@
-"""The files of docs/ring.md work as that page says. Its hosts 10.0.N.2 are 127.0.0.N here."""
+"""The files of docs/ring.md work as that page says, with `--store redis`. Its hosts 10.0.N.2 are 127.0.0.N here."""
 
 import re
 import shutil
@@ -9,6 +9,7 @@ import pytest
 import redis
 
 from support.frameworks import PATIENCE_SECONDS, JobQueue, haproxy, run_application, url_of
+from support.guide_reader import REFERENCE
 from support.kvferry import run
 from support.ports import free_port
 from support.process import Process, wait_for
@@ -25,24 +26,27 @@ class Deployment:
     def __init__(self, folder, start_node, cleanup):
         self.folder, self.nodes = folder, []
         self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 8103, 8104, 9115)}
-        assert run(*document_block(PAGE, "application-init").split()[1:], "--out", folder / "ring").returncode == 0
+        command = document_block(PAGE, "guide-init").splitlines()[0].replace("managed", "redis")
+        assert run(*command.split()[2:], "--out", folder / "ring").returncode == 0
         # The nodes share one /etc/kvferry here.
         shutil.copytree(folder / "ring/10.0.1.2", folder, dirs_exist_ok=True)
         (folder / "seeds").write_text(self.localized((folder / "seeds").read_text()))
         for name in ("app", "store", "admin", "new"):
             (folder / (name + ".pw")).write_text(name + "-secret\n")
+        login = re.search("`(redis_requirepass: .*?)`", REFERENCE.read_text())[1]
         consoles = []
         for number, rack in enumerate("abc", 1):
             self.ports.update({6379: free_port(), 22222: free_port()})
             consoles.append("127.0.0.1:%d" % self.ports[22222])
             home = folder / rack
             home.mkdir()
-            (home / "redis.conf").write_text(self.localized(document_block(PAGE, "guide-redis")) + "requirepass store-secret\n")
+            settings = self.localized(document_block(REFERENCE, "guide-redis"))
+            (home / "redis.conf").write_text(settings + "requirepass store-secret\n")
             store = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(store.kill)
             store.wait_listening(self.ports[6379])
             config = (folder / f"ring/10.0.{number}.2/kvferry.yml").read_text()
-            config = config.replace("ring:\n", "ring:\n  %s\n" % re.search("`(redis_requirepass: .*?)`", PAGE.read_text())[1])
+            config = config.replace("ring:\n", "ring:\n  %s\n" % login)
             config = re.sub("  (log|takeover_socket): .*\n", "", config)
             self.nodes.append(start_node(self.localized(config).replace("/var/lib/kvferry", str(home))))
         for console in consoles:

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from support import namespaces
-from support.guide_reader import GUIDE, RUNBOOK, Reader
+from support.guide_reader import GUIDE, REFERENCE, RUNBOOK, Reader
 from support.kvferry import ROOT, program
 from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
 from support.process import Process
@@ -56,17 +56,18 @@ def test_the_guide_works_word_for_word(reader):
     assert reader.type("ssh root@10.0.1.2 kvferry check --strict /etc/kvferry/kvferry.yml").count("\n") == 1
     reader.follow(document_block(RUNBOOK, "guide-backup"))
     change_the_members(reader)
+    assert reader.type("ssh root@10.0.4.2 grep managed /etc/kvferry/kvferry.yml") == "  managed: /var/lib/kvferry/data\n"
 
 
 def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, tmp_path, cleanup):
     for host in reader.site.hosts[1:]:
         home = tmp_path / host.address
-        (home / "redis.conf").write_text(document_block(GUIDE, "guide-redis"))
+        (home / "redis.conf").write_text(document_block(REFERENCE, "guide-redis"))
         with host.entered():
             server = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(server.kill)
             server.wait_listening(6379)
-    reader.type(document_block(GUIDE, "application-init"))
+    reader.type("kvferry ring init --store redis --tls --passwords 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
     start_and_write(reader)
     assert "NOAUTH" in reader.site.run("redis-cli -h 10.0.1.2 -p 8102 get order:1")
 

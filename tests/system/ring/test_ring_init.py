@@ -38,7 +38,7 @@ def test_similar_keys_spread_evenly_over_racks_of_any_size(pattern):
     assert [int(row[0]) * int(row[-3][1:]) for row in rows] == pytest.approx([42000] * 12, rel=0.05)
 
 
-@pytest.mark.parametrize("store", ["durable", "memory", "redis:6390", "memcached"])
+@pytest.mark.parametrize("store", ["durable", "managed", "memory", "redis:6390", "memcached"])
 def test_each_store_passes_the_strict_check_without_a_remark(store):
     init("--store=" + store, "--tls", "--out", "a ring: #1", "127.0.0.1:a:dc1", "127.0.0.2:7000:2:dc1", "[::1]:c:dc1")
     for host in ("127.0.0.1", "127.0.0.2", "::1"):

@@ -21,8 +21,7 @@ namespace {
 
 constexpr std::string_view kOnlyStringsHint =
     "(kvferry: this store holds only strings and lacks this command; for other types and "
-    "functions, "
-    "use Redis servers, as kvferry ring init --store redis does)";
+    "functions, use Redis servers, as kvferry ring init --store managed does)";
 
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
   return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));

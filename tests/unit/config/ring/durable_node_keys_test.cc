@@ -5,31 +5,12 @@
 
 #include "config/ring/dynomite_writer.h"
 #include "config/server_loader.h"
-#include "tests/support/temp_folder.h"
+#include "tests/unit/config/ring/node_keys_fixture.h"
 
 namespace kvferry::config::durable_node_keys_test {
 namespace {
 
-class DurableNodeKeys : public ::testing::Test {
- protected:
-  LoadedServerFiles load_text(const std::string& text) const {
-    folder_.write("node.yml", text);
-    return load_server_files({folder_.file("node.yml")});
-  }
-  LoadedServerFiles load(const std::string& keys) const {
-    return load_text("ring: {listen: h:1, dyn_listen: h:2, tokens: '0', " + keys + "}\n");
-  }
-  /// Returns the code and the key of each problem.
-  std::string problems(const std::string& keys) const {
-    std::string text;
-    for (const Problem& problem : load(keys).loaded.problems) {
-      text += (text.empty() ? "" : ", ") + problem.code + " " + problem.key;
-    }
-    return text;
-  }
-
-  test::TempFolder folder_;
-};
+using DurableNodeKeys = NodeKeysTest;
 
 TEST_F(DurableNodeKeys, MakeARedisNodeWithADatabaseAndNoServer) {
   for (const std::string word : {"noxu", "2"}) {

@@ -95,7 +95,8 @@ TEST_F(RedisSettingsTest, LeavesTheSettingsOfServersToThem) {
 TEST_F(RedisSettingsTest, DoesNotSendARingsOperatorToAProxyCommand) {
   asker_.pool = "ring";
   asker_.is_ring = true;
-  EXPECT_TRUE(change({{"save", ""}}).ends_with("change it in every node's redis.conf"));
+  EXPECT_TRUE(
+      change({{"save", ""}}).ends_with("change it in every node's managed_config or redis.conf"));
 }
 
 TEST_F(RedisSettingsTest, DescribesADurableStoreAsAServerThatEvictsNothing) {

@@ -66,7 +66,7 @@ TEST(StoreScripts, KeepTheirWritesAfterAnError) {
   EXPECT_THAT(worker.eval("redis.call('set', 'a', 'x') redis.call('incr', 'a')"),
               StartsWith("-ERR value is not an integer"));
   EXPECT_EQ(worker.send({"GET", "a"}), "$1\r\nx\r\n");
-  EXPECT_THAT(worker.eval("redis.call('hset', 'h', 'f', 1)"), HasSubstr("--store redis"));
+  EXPECT_THAT(worker.eval("redis.call('hset', 'h', 'f', 1)"), HasSubstr("--store managed"));
 }
 
 TEST(StoreScripts, ChangeNothingIfTheyAreStopped) {

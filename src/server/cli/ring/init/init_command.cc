@@ -45,6 +45,10 @@ base::Error init_error(std::string text) {
 }
 
 bool parse_setup_store(std::string_view text, RingSetup& setup) {
+  if (text == "managed") {
+    setup.store = SetupStore::Managed;
+    return true;
+  }
   if (text == "durable" || text == "memory") {
     setup.store = text == "durable" ? SetupStore::Durable : SetupStore::Memory;
     return true;
@@ -76,7 +80,8 @@ base::Result<void> settle_init_request(InitRequest& request, const std::string& 
   }
   if (!store.empty() && !parse_setup_store(store, setup)) {
     return init_error(fmt::format(
-        "--store must be durable, memory, redis[:PORT] or memcached[:PORT], found '{}'", store));
+        "--store must be durable, managed, memory, redis[:PORT] or memcached[:PORT], found '{}'",
+        store));
   }
   if (!setup.home.empty() && !setup.home.starts_with('/')) {
     return init_error(fmt::format("--home must be an absolute path, found '{}'", setup.home));
@@ -327,7 +332,10 @@ std::string_view store_sentence(SetupStore store) {
   switch (store) {
     case SetupStore::Durable:
       return "The store is durable. It holds only strings; hashes, lists and job queues need "
-             "--store redis.";
+             "--store managed.";
+    case SetupStore::Managed:
+      return "Each node runs its own server, which holds all data types. Install valkey-server or "
+             "redis-server on each host.";
     case SetupStore::Memory:
       return "The store is a cache in each node's memory. It holds only strings, and evicts keys "
              "when it is full.";

@@ -92,6 +92,9 @@ class NodeFileText {
     if (setup_.store == SetupStore::Durable) {
       return setting_line("durable", data_directory_ + "/data");
     }
+    if (setup_.store == SetupStore::Managed) {
+      return setting_line("managed", data_directory_ + "/data");
+    }
     if (setup_.store == SetupStore::Memory) {
       return setting_line("store", "memory");
     }

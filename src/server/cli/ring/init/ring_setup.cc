@@ -79,6 +79,9 @@ std::vector<std::string> find_node_files(const std::string& directory) {
 }
 
 SetupStore setup_store_of(const config::RingNodeFile& file) {
+  if (file.node.managed.is_on()) {
+    return SetupStore::Managed;
+  }
   if (!file.node.store.is_set()) {
     return file.durable.is_on() ? SetupStore::Durable : SetupStore::Memory;
   }

@@ -28,7 +28,7 @@ inline constexpr std::uint16_t kSetupConsolePort = 22222;
 /// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
 inline constexpr ring::KeyHash kSetupHash = ring::KeyHash::Murmur;
 
-enum class SetupStore : std::uint8_t { Durable, Memory, Redis, Memcached };
+enum class SetupStore : std::uint8_t { Durable, Managed, Memory, Redis, Memcached };
 
 struct RingSetup {
   std::vector<ring::RingNode> nodes{};

@@ -122,7 +122,7 @@ TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
         "-ERR unknown command '" + name +
         "', with args beginning with: 'k' (kvferry: this store holds only strings"))
         << reply;
-    EXPECT_NE(reply.find("kvferry ring init --store redis"), std::string::npos) << reply;
+    EXPECT_NE(reply.find("kvferry ring init --store managed"), std::string::npos) << reply;
   }
 }
 

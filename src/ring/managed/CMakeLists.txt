@@ -1,0 +1,1 @@
+kvferry_library(ring_managed DEPS base net)

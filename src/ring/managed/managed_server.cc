@@ -1,0 +1,205 @@
+#include "ring/managed/managed_server.h"
+
+#include <algorithm>
+#include <chrono>
+#include <fmt/format.h>
+#include <optional>
+#include <poll.h>
+#include <string_view>
+#include <sys/socket.h>
+#include <thread>
+#include <utility>
+
+#include "core/base/child_process.h"
+#include "core/net/address.h"
+#include "core/net/loop.h"
+#include "core/net/socket.h"
+#include "ring/managed/server_settings.h"
+
+namespace kvferry::ring {
+namespace {
+
+constexpr std::string_view kManagedLogModule = "managed";
+constexpr base::Millis kServerPollInterval{5};
+/// A server accepts only this form while it runs a script. It still syncs its append-only file.
+constexpr std::string_view kShutdownCommand = "SHUTDOWN NOSAVE\r\n";
+
+}  // namespace
+
+ManagedServer::ManagedServer(ManagedOptions options, base::Log& log)
+    : options_(std::move(options)), log_(log), directory_(options_.directory) {}
+
+ManagedServer::~ManagedServer() {
+  static_cast<void>(stop([] { return false; }));  // stop() logs its error.
+}
+
+base::Result<std::unique_ptr<ManagedServer>> ManagedServer::open(ManagedOptions options,
+                                                                 base::Log& log) {
+  std::unique_ptr<ManagedServer> server(new ManagedServer(std::move(options), log));
+  if (const auto program = server->directory_.choose_program(server->options_.program); !program) {
+    return program.error();
+  }
+  if (const auto opened = server->directory_.open(); !opened) {
+    return opened.error();
+  }
+  return server;
+}
+
+void ManagedServer::start() {
+  is_responsible_ = true;
+  const base::SteadyTime begin = std::chrono::steady_clock::now();
+  maintain(begin);
+  while (child_ != 0 && !connection_.is_set() &&
+         std::chrono::steady_clock::now() < begin + kServerStartWaitMax) {
+    std::this_thread::sleep_for(kServerPollInterval);
+    maintain(begin);
+  }
+  if (child_ != 0 || !connection_.is_set()) {
+    return;
+  }
+  log_.write(base::LogLevel::Notice, kManagedLogModule, "the server is already running",
+             {{"directory", directory_.path()}});
+  if (!directory_.has_settings(compose_server_settings(options_.config))) {
+    log_.write(base::LogLevel::Warning, kManagedLogModule,
+               "the changed 'managed_config' has no effect on the running server; stop and start "
+               "the node to apply it");
+  }
+}
+
+void ManagedServer::maintain(base::SteadyTime now) {
+  if (!is_responsible_) {
+    return;
+  }
+  notice_exit();
+  if (connection_.is_set()) {
+    if (now >= stable_at_) {
+      stable_at_ = now + kServerStableTime;
+      retry_delay_ = kServerRetryMin;
+      failure_.clear();
+      directory_.limit_log();
+    }
+  } else if (connect()) {
+    stable_at_ = now + kServerStableTime;
+  } else if (child_ == 0 && now >= retry_at_) {
+    retry_at_ = now + retry_delay_;
+    retry_delay_ = std::min(retry_delay_ * 2, kServerRetryMax);
+    if (const base::Result<void> launched = launch(); !launched) {
+      fail("the server could not start: " + launched.error().text());
+    }
+  }
+}
+
+bool ManagedServer::connect() {
+  auto attempt = net::start_connect(net::Address::from_path(socket_path()).value(), {});
+  if (attempt && attempt->error == 0) {
+    connection_ = std::move(attempt->fd);
+  }
+  return connection_.is_set();
+}
+
+/// The server sends nothing on this connection but an error, after which a new one is as good.
+void ManagedServer::drop_closed_connection() {
+  pollfd watched{.fd = connection_.get(), .events = POLLIN, .revents = 0};
+  if (poll(&watched, 1, 0) > 0) {
+    connection_.reset();
+  }
+}
+
+void ManagedServer::notice_exit() {
+  const bool was_connected = connection_.is_set();
+  drop_closed_connection();
+  std::optional<std::string> end;
+  if (child_ != 0) {
+    end = base::reap_child(child_);
+  } else if (was_connected && !connection_.is_set() && !connect()) {
+    end = "has ended";
+  }
+  if (end) {
+    child_ = 0;
+    connection_.reset();
+    fail(fmt::format("the server {}: {}", *end, directory_.explain_exit()));
+  }
+}
+
+base::Result<void> ManagedServer::launch() {
+  if (auto opened = directory_.open(); !opened) {
+    return opened;
+  }
+  base::Result<base::Fd> lock = directory_.try_lock();
+  if (!lock) {
+    return lock.error();
+  }
+  if (!lock->is_set()) {
+    return base::Error(base::ErrorCode::Refused,
+                       fmt::format("an earlier server or its fork holds the lock on '{}', and does "
+                                   "not answer; the node waits until it answers or ends",
+                                   directory_.path()));
+  }
+  // The program is chosen anew, because a package may have replaced it.
+  const base::Result<ServerProgram> program = directory_.choose_program(options_.program);
+  if (!program) {
+    return program.error();
+  }
+  directory_.limit_log();
+  const base::Result<pid_t> child =
+      directory_.launch(*program, compose_server_settings(options_.config), std::move(*lock));
+  if (!child) {
+    return child.error();
+  }
+  child_ = *child;
+  log_.write(base::LogLevel::Notice, kManagedLogModule, "started the server",
+             {{"program", program->path},
+              {"version", program->version},
+              {"pid", std::to_string(child_)},
+              {"directory", directory_.path()}});
+  return {};
+}
+
+void ManagedServer::fail(std::string reason) {
+  failure_ = std::move(reason);
+  log_.write(base::LogLevel::Error, kManagedLogModule, "the server has failed",
+             {{"error", failure_}});
+}
+
+void ManagedServer::release() {
+  is_responsible_ = false;
+  connection_.reset();
+}
+
+bool ManagedServer::has_ended() {
+  if (child_ != 0 && !base::reap_child(child_)) {
+    return false;
+  }
+  child_ = 0;
+  const base::Result<base::Fd> lock = directory_.try_lock();
+  return lock ? lock->is_set() : !connection_.is_set() && !connect();
+}
+
+base::Result<void> ManagedServer::stop(const std::function<bool()>& is_interrupted) {
+  if (!std::exchange(is_responsible_, false)) {
+    return {};
+  }
+  log_.write(base::LogLevel::Notice, kManagedLogModule, "stopping the server");
+  log_.flush();
+  const base::SteadyTime deadline = std::chrono::steady_clock::now() + kServerStopWaitMax;
+  bool is_sent = false;
+  while (!has_ended()) {
+    if (std::chrono::steady_clock::now() > deadline || (is_sent && is_interrupted())) {
+      const std::string text = fmt::format(
+          "the server in '{}' has not ended; end it yourself, or start the node, which uses it",
+          directory_.path());
+      log_.write(base::LogLevel::Error, kManagedLogModule, text);
+      return base::Error(base::ErrorCode::TimedOut, text);
+    }
+    // A server that has just started has no socket yet, so each new connection gets the command.
+    drop_closed_connection();
+    if (connection_.is_set() ? !is_sent : connect()) {
+      is_sent = send(connection_.get(), kShutdownCommand.data(), kShutdownCommand.size(),
+                     MSG_NOSIGNAL) > 0;
+    }
+    std::this_thread::sleep_for(kServerPollInterval);
+  }
+  return {};
+}
+
+}  // namespace kvferry::ring
