@@ -33,7 +33,7 @@ def test_an_mcrouter_example_is_valid(file):
 
 def test_there_are_examples():
     assert FILES and SCRIPTS
-    assert PROGRAMS == [RING / "demo"]  # Each program needs a test of its own below.
+    assert PROGRAMS == [RING / "demo", RING / "trial"]  # Each needs a test of its own, below or in test_readme.py.
 
 
 @pytest.fixture(name="certificates", scope="module")
@@ -114,6 +114,7 @@ def fixture_demo(tmp_path, request):
         yield child
         child.terminate()
     assert not any(map(is_listening, ports)) and not list(tmp_path.iterdir())
+    assert str(tmp_path) not in subprocess.check_output(["ps", "-eww", "-o", "args"], text=True, errors="replace")
 
 
 def test_the_ring_demo_heals_a_node(demo):

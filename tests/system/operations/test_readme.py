@@ -27,7 +27,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
 
-PORTS = [8502, 8512, 8522, 9115, 9116, 11211, 11212, 11213, 11214, 11321, 11322, 11341, 11342, 22121, 22122]
+PORTS = [9115, 9116, 11211, 11212, 11213, 11214, 11321, 11322, 11341, 11342, 22121, 22122]
 # Who is not root needs a user namespace as well. They stay who they are in it, as memcached behaves differently for root.
 AS_USER = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
 ENTER = ["unshare", "--net", *AS_USER, "--pid", "--fork", "--kill-child"]
@@ -150,9 +150,29 @@ def test_the_lua_example_stores_and_reads():
     assert output.splitlines() == ["STORED", "VALUE a 0 1", "x", "END"]
 
 
-def test_the_ring_example_answers_what_it_says():
-    nodes = start(document_block(README, "ring"), "ring", 8502, 8512, 8522)
-    check_session(nodes, document_block(README, "ring-client"))
+def start_trial(folder: Path) -> str:
+    """Returns a script that starts the trial ring in its own process group, as a terminal does, and waits for its addresses."""
+    command = document_block(README, "ring").strip()
+    return (f"set -m; TMPDIR={folder} {command} >{folder}/out 2>&1 &\n"
+            "set +m; trap 'kill -INT -- -$! && wait $!' EXIT\n"
+            f"until grep -qs 'files and logs' {folder}/out; do kill -0 $! || exit 1; sleep 0.1; done\n")
+
+
+def test_the_ring_example_answers_what_it_says(tmp_path):
+    check_session(start_trial(tmp_path), document_block(README, "ring-client"))
+
+
+def test_the_trial_ring_has_a_dashboard_and_ctrl_c_leaves_nothing_even_of_a_killed_node(tmp_path):
+    # A server holds the lock on its directory for as long as it runs.
+    output = run_script(start_trial(tmp_path) + f"""
+        cd {tmp_path}; set -e
+        printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc $(sed -n 's|.*http://\\(.*\\):\\(.*\\)/|\\1 \\2|p' out)
+        exec 5<$(echo */*.11/data) 6<$(echo */*.12/data) 7<$(echo */*.13/data)
+        locks() {{ for each in 5 6 7; do flock -n $each && echo -n 'free ' || echo -n 'held '; done; }}
+        kill -KILL $(awk '/process ids/ {{ print $3 }}' out)
+        locks; trap - EXIT; kill -INT -- -$!; wait $!; locks""")
+    assert "200 OK" in output and output.endswith("held held held free free free "), output[-300:]
+    assert os.listdir(tmp_path) == ["out"] and "127.0.0.12:8102" in (tmp_path / "out").read_text()
 
 
 def test_the_job_queue_prints_what_it_says():
