@@ -37,7 +37,7 @@ test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemc
   chromium chromium-driver python3-selenium
   $packaging skopeo umoci lintian systemd logrotate man-db zsh python3-yaml"
 # What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
-guest="adduser kmod"
+guest="adduser kmod redis-server"
 [ "$(uname -m)" != x86_64 ] || guest="$guest user-mode-linux"
 
 is_installed() {
@@ -58,6 +58,7 @@ for group in "$@"; do
       # Any Node.js with npm will do; Debian's is taken when there is none.
       command -v node >/dev/null 2>&1 || packages="$packages nodejs"
       command -v npm >/dev/null 2>&1 || packages="$packages npm"
+      command -v docker-compose >/dev/null 2>&1 || packages="$packages docker-compose"
       ;;
     *)
       echo "tools/install.sh: unknown group $group; groups are run, quick, build, package, lint, test, guest" >&2

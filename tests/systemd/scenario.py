@@ -15,7 +15,7 @@ CONFIG = Path("/etc/kvferry/kvferry.yml")
 LOG = Path("/var/log/kvferry/kvferry.log")
 SNAPSHOT = "/var/lib/kvferry/store.snapshot"
 TAKEOVER_SOCKET = "/run/kvferry/takeover.sock"
-CACHE_PORT, DURABLE_PORT, OTHER_PORT = 6479, 6480, 6481
+CACHE_PORT, DURABLE_PORT, OTHER_PORT, RING_PORT = 6479, 6480, 6481, 8102
 DURABLE_POOL = f"orders: {{protocol: store, listen: '127.0.0.1:{DURABLE_PORT}', durable: /var/lib/kvferry/orders}}\n"
 KEYS_PER_STEP = 500
 VALUE = b"v" * 1000
@@ -149,6 +149,42 @@ def check_other_places_for_the_snapshot():
     wait_for(lambda: "systemd deletes '/var/tmp/items' at every stop" in LOG.read_text(), "the log warns of the private folder")
 
 
+def check_the_managed_store():
+    """The ring has one node, so its keys survive only in its own server's files."""
+    data, keys = Path("/var/lib/kvferry/data"), Keys(RING_PORT)
+
+    def server() -> str:
+        wait_for(lambda: subprocess.run(["kvferry", "ring", "status"], capture_output=True, check=False).returncode == 0,
+                 "the ring is healthy")
+        pid, = call("pgrep", "--exact", "redis-server|valkey-server").split()
+        return pid
+    call("kvferry", "ring", "init", "--store", "managed", "--out", "/run/ring", "10.0.1.2:a:dc1")
+    for file in Path("/run/ring/10.0.1.2").iterdir():
+        text = file.read_text().replace("10.0.1.2", "127.0.0.1").replace("kvferry:\n", f"kvferry:\n  {PATIENCE}\n")
+        CONFIG.with_name(file.name).write_text(text.replace("ring:\n", "ring:\n  timeout: 60000\n"))
+    call("systemctl", "restart", "kvferry")
+    first = server()
+    count_after("managed store", keys)
+
+    call("systemctl", "reload", "kvferry")
+    upgrade_in_place(lambda: install(2))
+    assert server() == first
+    count_after("reload and package upgrade of a managed node", keys)
+
+    stop()
+    call("flock", "--nonblock", data, "true")
+    log = (data / "server.log").read_text()
+    assert "ready to exit" in log and "SIGTERM" not in log, log
+    call("systemctl", "start", "kvferry")
+    for name, victim in (("server", server), ("node", lambda: show("MainPID"))):
+        before, starts = server(), LOG.read_text().count("started the server")
+        call("kill", "-KILL", victim())
+        wait_for(lambda: LOG.read_text().count("started the server") > starts, "another server has started")
+        assert server() != before
+        count_after(f"kill of the managed {name}", keys)
+    stop()
+
+
 def check_units_of_other_types():
     """The units of nutcracker and memcached, and those that administrators write, do not use notifications."""
     for unit, settings, flags, can_upgrade in [
@@ -201,6 +237,7 @@ def main():
     try:
         check_the_package()
         check_other_places_for_the_snapshot()
+        check_the_managed_store()
         check_units_of_other_types()
         check_the_source_install()
         print("scenario: passed")

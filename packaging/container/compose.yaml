@@ -1,0 +1,49 @@
+# A ring of three nodes, each with its own Redis server and volume. In this folder of the repository, run:
+#   (umask 077 && printf 'CLIENT_PASSWORD=%s\nADMIN_TOKEN=%s\n' $(openssl rand -hex 16) $(openssl rand -hex 16) > .env)
+#   docker compose up --detach
+# Other services of this file use node-a:8102, or all three nodes with port 8103 as the Sentinels of the primary 'ring'.
+# The containers share one host, so this ring survives the loss of a container or a volume, but not of that host.
+x-node: &node
+  build:
+    context: ../..
+    dockerfile: packaging/container/Containerfile
+  command: [-c, /etc/kvferry/ring.yml]
+  init: true  # It reaps the forks of a server that has crashed.
+  restart: unless-stopped
+  stop_grace_period: 2m
+  healthcheck:
+    # The image has no HTTP client.
+    test:
+      - CMD
+      - bash
+      - -c
+      - exec 3<>/dev/tcp/127.0.0.1/9115 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && head -n 1 <&3 | grep ' 200 '
+    interval: 5s
+    timeout: 3s
+    start_period: 1m
+
+x-secrets: &secrets
+  CLIENT_PASSWORD: ${CLIENT_PASSWORD:?set it in the file .env}
+  ADMIN_TOKEN: ${ADMIN_TOKEN:?set it in the file .env}
+
+services:
+  node-a:
+    <<: *node
+    environment: {<<: *secrets, RACK: a}
+    ports: ["127.0.0.1:8102:8102", "127.0.0.1:9115:9115"]
+    volumes: ["data-a:/var/lib/kvferry", "./ring.yml:/etc/kvferry/ring.yml:ro"]
+  node-b:
+    <<: *node
+    environment: {<<: *secrets, RACK: b}
+    ports: ["127.0.0.1:8202:8102", "127.0.0.1:9215:9115"]
+    volumes: ["data-b:/var/lib/kvferry", "./ring.yml:/etc/kvferry/ring.yml:ro"]
+  node-c:
+    <<: *node
+    environment: {<<: *secrets, RACK: c}
+    ports: ["127.0.0.1:8302:8102", "127.0.0.1:9315:9115"]
+    volumes: ["data-c:/var/lib/kvferry", "./ring.yml:/etc/kvferry/ring.yml:ro"]
+
+volumes:
+  data-a:
+  data-b:
+  data-c:
