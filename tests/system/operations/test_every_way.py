@@ -13,7 +13,7 @@ import pytest
 
 from support.clients import FOLDER, program_of
 from support.ports import free_port
-from support.process import Process, wait_for
+from support.process import IS_SANITIZED, Process, wait_for
 from support.redis import request, value_of
 from support.refusals import listed_refusals, survey
 from support.ways import MEMCACHED, REDIS, SETUPS, WAIT_SECONDS, Running
@@ -176,6 +176,8 @@ def expect_limit(client, key: str, largest: int, *named):
 
 @on_each(REDIS, lambda setup: setup.way.name in ("durable", "ring"))
 def test_a_durable_store_takes_a_value_of_16_mib(running):
+    if IS_SANITIZED and running.setup.way.name == "ring":
+        pytest.skip("beside other tests, sanitized nodes miss heartbeats over this value; test_ring_large_values.py runs alone")
     value = os.urandom(16 * MIB)
     with running.redis() as client:
         assert client.command("SET", "report", value) == b"+OK\r\n"

@@ -53,7 +53,10 @@ def test_a_script_and_its_reply_get_a_quarter_of_the_memory_limit(kvferry, redis
     expect_a_quarter_of_16_mib(client)
     limited.reload(pool + "kvferry: {workers: 1}\n")
     limited.wait_log("(?s)configuration applied.*configuration applied", PATIENCE_SECONDS)
-    assert len(client.value("EVAL", FIFTY_PAGES % ("page", "all"), 1, "page")) == 50
+    # The reply is only just above the former limit, because a larger one can reach the time limit under a sanitizer.
+    assert client.value("SET", "page", "x" * 100000) == b"OK"
+    pages = client.value("EVAL", FIFTY_PAGES % ("page", "all"), 1, "page")
+    assert not isinstance(pages, ReplyError) and len(pages) == 50, str(pages)[:200]
 
 
 @pytest.mark.parametrize("kind", ["embedded-redis", "durable-redis"])
