@@ -40,7 +40,14 @@ Stamp Messenger::epoch_for(NodeId peer, MessageType type) const {
   Stamp epoch = state_.epoch();
   const bool compares =
       type == Read || type == Prepare || type == Digests || type == Inspect || type == Survey;
-  if (compares && peers_.offers_flush_stamps(peer) &&
+  // A node that only passes its clients' requests on has no keys, and the members ignore its
+  // status.
+  const auto are_members = [&] {
+    const Roster::Member* const member = node_.roster.find(peer);
+    return member != nullptr && member->entry.standing != Standing::Left &&
+           !node_.roster.has_left();
+  };
+  if (compares && are_members() && peers_.offers_flush_stamps(peer) &&
       node_.settings.has(Safeguard::EqualFlushStamps)) {
     epoch.time ^= node_.applied_flushes.hash();
   }
