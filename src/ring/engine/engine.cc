@@ -46,10 +46,9 @@ class Engine::Assembly final : private NodeOwner {
   const Routing& routing() const noexcept { return routing_; }
 
  private:
-  base::Result<void> request_departure() override {
-    return request_change(node_, {.kind = members::Change::Kind::Depart,
-                                  .entry = node_.context.roster.own().entry,
-                                  .is_commanded = true});
+  base::Result<void> request_own_change(members::Change::Kind kind) override {
+    return request_change(
+        node_, {.kind = kind, .entry = node_.context.roster.own().entry, .is_commanded = true});
   }
 
   void review_routing() override {

@@ -35,7 +35,9 @@ base::Result<void> check_dispensable(const Node& node, NodeId id) {
 
 base::Result<void> check_all_serve(const Node& node) {
   for (const MemberReport& member : report_members(node)) {
-    if (member.condition != Condition::Serving && member.condition != Condition::Left) {
+    const bool only_plans = member.is_self && member.condition == Condition::Leaving;
+    if (member.condition != Condition::Serving && member.condition != Condition::Left &&
+        !only_plans) {
       return refused_change("a node can leave only while all members are serving, and " +
                             member.name + " is " + std::string(name_of(member.condition)) +
                             "; wait for it, or remove it if it is gone for good");
@@ -103,7 +105,8 @@ base::Result<void> check_removal(const Node& node, const Change& change) {
   if (auto dispensable = check_dispensable(node, id); !dispensable || change.is_forced) {
     return dispensable;
   }
-  return check_witnesses(node, id, "remove");
+  const base::Result<void> witnessed = check_witnesses(node, id, "remove");
+  return witnessed ? check_room_of_heirs(node.context, id, "remove") : witnessed;
 }
 
 /// Whether the ring promises that the member's writes survive any single fault. Its silent replicas
@@ -219,6 +222,24 @@ base::Result<void> remove_member(Node& node, const std::string& name, bool is_fo
                                .is_forced = is_forced});
 }
 
+base::Result<void> plan_departure(Node& node, bool is_forced) {
+  const Change change{.kind = Change::Kind::Leave, .entry = node.context.roster.own().entry};
+  if (change.entry.standing != Standing::Member) {
+    return {};
+  }
+  if (!node.context.members.list().exists()) {
+    return amend_roster(node, change);
+  }
+  base::Result<void> checked = check_change(node, change);
+  if (checked && !is_forced) {
+    checked = check_room_of_heirs(node.context, node.context.self(), "leave");
+  }
+  if (checked) {
+    node.departure.plan(is_forced);
+  }
+  return checked;
+}
+
 base::Result<void> add_member(Node& node, const ring::RingNode& seed, bool is_forced) {
   if (seed.tokens.empty() || seed.name.empty() || seed.name.size() > kAddressBytesMax) {
     return refused_change("the seed must have the form host:port:rack:datacenter:token");
@@ -306,14 +327,16 @@ base::Result<void> change_members(Node& node, const OperatorCommand& command) {
   if (command.kind == Kind::Join && is_outside) {
     return node.context.members.ask_to_join();
   }
-  if (command.kind == Kind::Join || command.kind == Kind::Leave) {
-    const bool leaves = command.kind == Kind::Leave;
-    if (leaves != (own.standing == Standing::Member)) {
+  if (command.kind == Kind::Leave || command.kind == Kind::ForcedLeave) {
+    return plan_departure(node, command.kind == Kind::ForcedLeave);
+  }
+  if (command.kind == Kind::Join) {
+    node.departure.cancel();
+    if (own.standing == Standing::Member && !node.context.members.list().exists()) {
       return {};
     }
-    return request_change(node, {.kind = leaves ? Change::Kind::Leave : Change::Kind::Stay,
-                                 .entry = own,
-                                 .is_commanded = true});
+    // It also replaces a request to leave that the members have yet to decide.
+    return request_change(node, {.kind = Change::Kind::Stay, .entry = own, .is_commanded = true});
   }
   if (is_outside) {
     return refused_change("this node is not a member; run the command on one that is");

@@ -49,11 +49,12 @@ members::LocalFacts MembersHost::facts() const {
           .has_records = has_records,
           .profile = profile(),
           .has_data = !state.complete.empty(),
-          .decisions = {
-              .epoch = std::max(local.epoch(), {.time = node_.context.applied_flushes.latest()}),
-              .failovers = ordering.generation,
-              .failover_stamp = ordering.stamp,
-              .is_failover_forced = !ordering.abandoned.empty()}};
+          .decisions = {.epoch = std::max(local.epoch(),
+                                          {.time = node_.context.applied_flushes.latest()}),
+                        .failovers = ordering.generation,
+                        .failover_stamp = ordering.stamp,
+                        .is_failover_forced = !ordering.abandoned.empty()},
+          .early_copy = node_.early_copy.stage()};
 }
 
 std::vector<RosterEntry> MembersHost::roster() const {

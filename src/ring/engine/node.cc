@@ -89,6 +89,10 @@ void Node::run_jobs(bool has_news) {
   cold_start.step();
   pressure.step(is_full);
   anti_entropy.step();
+  if (is_full || !context.incoming.empty()) {
+    early_copy.step();
+  }
+  departure.step();
   handover.step();
   scrubber.step();
   sweeper.step();
@@ -154,6 +158,14 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
     status.tail->mark = context.members.marks().saved();
     status.tail->ranges = logs.tails();
     status.tail->intact_outgoing = context.state.intact_outgoing();
+  }
+  if (status.tail && context.peers.offers_protocol_6(receiver)) {
+    status.plans = {.departure = departure.id(),
+                    .copies_for = early_copy.departure(),
+                    .stage = early_copy.stage(),
+                    .copied_segments = early_copy.progress().done,
+                    .store_bytes = context.state.figures().bytes,
+                    .room_bytes = context.state.room_bytes().value_or(kAmpleRoom)};
   }
 }
 

@@ -32,6 +32,8 @@
 #include "ring/engine/repair/anti_entropy.h"
 #include "ring/engine/repair/bypass_watch.h"
 #include "ring/engine/repair/database_eraser.h"
+#include "ring/engine/repair/departure.h"
+#include "ring/engine/repair/early_copy.h"
 #include "ring/engine/repair/handover.h"
 #include "ring/engine/repair/hint_sender.h"
 #include "ring/engine/repair/local_replica.h"
@@ -52,8 +54,8 @@ namespace kvferry::convergence {
 /// Does those of the node's jobs that need the whole Node.
 class NodeOwner {
  public:
-  /// Asks the members to take this node out, because it has handed over all its keys.
-  virtual base::Result<void> request_departure() = 0;
+  /// Asks the members to take this node's ranges away, or at last the node itself.
+  virtual base::Result<void> request_own_change(members::Change::Kind kind) = 0;
   /// The jobs have looked at every member, so the Routing may have changed.
   virtual void review_routing() = 0;
 
@@ -95,7 +97,11 @@ struct Node final : private JobRunner,
   AntiEntropy anti_entropy{context, unrepairable, puller, recovery, logs, pressure};
   BypassWatch bypass_watch{context};
   Refill refill{context, logs};
-  Handover handover{context, replica, logs, [this] { return owner_.request_departure(); }};
+  EarlyCopy early_copy{context, puller, logs};
+  Departure departure{context,
+                      [this] { return owner_.request_own_change(members::Change::Kind::Leave); }};
+  Handover handover{context, replica, logs,
+                    [this] { return owner_.request_own_change(members::Change::Kind::Depart); }};
   Sweeper sweeper{context, replica, puller, logs, pressure};
 
   Acceptor acceptor{context, replica, recovery};

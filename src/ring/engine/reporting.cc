@@ -36,8 +36,11 @@ Condition shown_condition_of(const Node& node) {
     case members::Role::Member:
       break;
   }
-  // The node holds its clients' requests until it has verified its place.
   const Condition condition = node.condition();
+  if (condition == Condition::Serving && node.departure.id() != 0) {
+    return Condition::Leaving;
+  }
+  // The node holds its clients' requests until it has verified its place.
   return condition == Condition::Serving && node.context.members.is_verifying()
              ? Condition::Starting
              : condition;
@@ -79,7 +82,9 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     return report;
   }
   if (const NodeStatus* const status = node.context.peers.status(id)) {
-    report.condition = status->condition;
+    const bool plans_to_leave =
+        status->condition == Condition::Serving && status->plans && status->plans->departure != 0;
+    report.condition = plans_to_leave ? Condition::Leaving : status->condition;
     report.records = status->records;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
     report.condition = Condition::Off;
@@ -321,10 +326,19 @@ Obstacle obstacle_of(const Node& node, Condition condition) {
     return {"the keys are handed over, but some member has not yet learned that this node has left",
             true};
   }
+  if (!node.departure.obstacle().empty()) {
+    return {node.departure.obstacle(), true};
+  }
   if (!node.handover.obstacle().empty()) {
     return {node.handover.obstacle(), true};
   }
   return ring_obstacle(node, condition);
+}
+
+/// Operators see an early copy as the start of the new owner's recovery, and of the handover.
+Progress with_early_stage(const Progress& job, Progress early) {
+  early.runs = job.runs;
+  return early.is_running ? early : job;
 }
 
 /// A member that is down counts as current if the ring has once needed no earlier release.
@@ -428,9 +442,9 @@ Report report_of(const Node& node) {
                 .horizon_age_seconds = age_seconds(node, node.context.state.get().horizon),
                 .repairs_reads = node.hint_sender.repairs_reads(),
                 .repair = node.anti_entropy.progress(),
-                .recovery = node.recovery.progress(),
+                .recovery = with_early_stage(node.recovery.progress(), node.early_copy.progress()),
                 .scrub = node.scrubber.progress(),
-                .handover = node.handover.progress(),
+                .handover = with_early_stage(node.handover.progress(), node.departure.progress()),
                 .counters = node.context.counters,
                 .hints = node.context.hints.counters(),
                 .store = node.context.state.figures(),

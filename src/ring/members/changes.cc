@@ -148,6 +148,9 @@ std::string Changes::obstacle_of_further_member(const Change& change, const Hell
     return "it has the address or the store of the member " + name_of(member->entry) +
            "; correct the datacenter, rack and tokens in its file, or remove that member first";
   }
+  if (answer.has_flag(kLacksRoomFlag) && !change.is_forced) {
+    return "its store has no room for its keys; give it more";
+  }
   if (answer.can_join) {
     return context_.host.delay_of_addition(change);
   }
@@ -207,6 +210,13 @@ std::string Changes::obstacle(const Change& change) const {
     return cause;
   }
   return obstacle_of_ring(change);
+}
+
+bool Changes::awaits_copy(const Change& change) const {
+  const Contact* const contact = contacts_.find_at(id_of(change.entry), change.address);
+  const Hello* const answer = contact == nullptr ? nullptr : contact->present_answer();
+  return change.kind == Change::Kind::Add && !change.is_forced && answer != nullptr &&
+         answer->has_flag(kCopiesEarlyFlag);
 }
 
 /// Whether each unresponsive voter has a successor that has answered. Discovery may then replace a
@@ -318,9 +328,15 @@ void Changes::step() {
     }
     return;
   }
-  for (const auto& [id, request] : requests_) {
-    if (obstacle(request.change).empty()) {
-      const Change& change = request.change;
+  for (auto& [id, request] : requests_) {
+    const Change& change = request.change;
+    if (!obstacle(change).empty()) {
+      continue;
+    }
+    if (awaits_copy(change)) {
+      request.deadline =
+          context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
+    } else {
       start({change}, change.is_forced || !context_.settings.has(Safeguard::ListMajority));
       return;
     }
@@ -328,7 +344,8 @@ void Changes::step() {
   std::vector<Change> changes = find_discovered();
   std::erase_if(changes, [&](const Change& change) {
     const bool holder_runs = is_replacement(list, change) && is_reachable(id_of(change.entry));
-    return !obstacle_of_newcomer(change).empty() || !context_.host.check(change) || holder_runs;
+    return !obstacle_of_newcomer(change).empty() || !context_.host.check(change) || holder_runs ||
+           awaits_copy(change);
   });
   const auto replaces = [&](const Change& change) { return is_replacement(list, change); };
   if (std::ranges::any_of(changes, replaces)) {

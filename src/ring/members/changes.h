@@ -41,6 +41,8 @@ class Changes {
   std::vector<Change> find_discovered() const;
   /// Explains why the change cannot be decided now, and what to do; empty if nothing is in the way.
   std::string obstacle(const Change& change) const;
+  /// Whether the change adds a node that is still making its early copy.
+  bool awaits_copy(const Change& change) const;
   /// Whether the ring lacks nothing for its first list.
   bool can_make_first_list() const;
   void step();

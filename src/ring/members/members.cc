@@ -12,6 +12,8 @@ namespace {
 
 /// A refused caller repeats its Hello in each status interval, and is forgotten after this many.
 constexpr int kCallerIntervalsMax = 5;
+/// A newcomer takes its addition for given up after this many intervals without a probe.
+constexpr int kProbeIntervalsMax = 30;
 
 Claim claim_of(const Hello& hello) {
   return {.node = id_of(hello.entry),
@@ -113,13 +115,20 @@ Hello Members::on_hello(const Hello& request) {
       continue;
     }
     const bool has_unseen_list = is_ahead && contact.offered().version != request.list.version;
+    const bool has_ended_copy = contact.answer() != nullptr &&
+                                contact.answer()->has_flag(kCopiesEarlyFlag) && request.profile &&
+                                !request.has_flag(kCopiesEarlyFlag);
     if (contact.link() != LinkState::Up) {
       context_.host.reconnect_now(link);
-    } else if (!is_known || has_unseen_list) {
+    } else if (!is_known || has_unseen_list || has_ended_copy) {
       // The node asks on its own connection, because it takes a list only from a reply. An unknown
       // process may have replaced one whose connection has died silently.
       contact.repeat_hello();
     }
+  }
+  if (is_same_ring && request.has_flag(kProbesFlag)) {
+    probed_until_ =
+        context_.environment.now() + (context_.settings.status_interval * kProbeIntervalsMax);
   }
   if (request.asks_to_join && is_same_ring && list().exists()) {
     take_request_to_join(request);
@@ -240,6 +249,9 @@ void Members::step() {
   if (asks_to_join_until_ &&
       (role() == Role::Member || context_.environment.now() >= *asks_to_join_until_)) {
     asks_to_join_until_.reset();
+  }
+  if (role() == Role::Member) {
+    probed_until_ = {};
   }
   review_aliases();
   review_contacts();
@@ -416,8 +428,11 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
     profile.store_held_at = identity_.store_held_at();
     profile.lists_receiver = list().find_present(receiver) != nullptr;
     if (hello.client_ports.reports_roles) {
-      hello.format = kFlagsHelloFormat;
-      hello.flags = kReportsRolesFlag;
+      hello.add_flag(kReportsRolesFlag);
+    }
+    if (const EarlyCopyStage stage = context_.facts.early_copy;
+        role() == Role::Outside && stage != EarlyCopyStage::Done) {
+      hello.add_flag(stage == EarlyCopyStage::Copying ? kCopiesEarlyFlag : kLacksRoomFlag);
     }
   }
 }
@@ -425,6 +440,10 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
 void Members::ask(NodeId link, Contact& contact, Hello hello) {
   address_to(hello, contact.node, contact.present_answer());
   hello.dialed = contact.address;
+  if (hello.profile && !hello.profile->lists_receiver && link != contact.node &&
+      role() == Role::Member) {
+    hello.add_flag(kProbesFlag);
+  }
   if (!contact.begin_hello(hash_news(hello))) {
     return;
   }
@@ -527,7 +546,8 @@ void Members::tick() {
 void Members::log_notices() {
   std::set<std::string> noticed;
   for (Notice& notice : notices_.all()) {
-    if (noticed_.contains(notice.text) && logged_.insert(notice.text).second) {
+    if (notice.kind != Notice::Kind::Joining && noticed_.contains(notice.text) &&
+        logged_.insert(notice.text).second) {
       context_.environment.log(base::LogLevel::Warning, "a host needs an operator's attention",
                                {{"problem", notice.text}});
     }

@@ -49,6 +49,10 @@ class Members {
   /// Asks the members to make this node one of them.
   base::Result<void> ask_to_join();
   bool has_requests() const noexcept { return !changes_.requests().empty(); }
+  /// Whether a member has lately called this node in order to add it.
+  bool is_probed() const { return context_.environment.now() < probed_until_; }
+  /// Makes the next step() look at everything again, such as the LocalFacts.
+  void touch();
 
   const ListState& state() const noexcept { return context_.state; }
   const MemberList& list() const noexcept { return context_.list(); }
@@ -98,7 +102,6 @@ class Members {
   std::uint32_t histories_given_up() const noexcept { return histories_given_up_; }
 
  private:
-  void touch();
   void take(const MemberList& list);
   bool is_alias(const ListedMember& listed, const std::string& address) const;
   void step_history();
@@ -130,6 +133,7 @@ class Members {
   std::set<NodeId> aliases_;
   std::shared_ptr<const Directory> directory_;
   std::optional<base::SteadyTime> asks_to_join_until_;
+  base::SteadyTime probed_until_{};
   std::optional<Hello> chosen_;    // From a member to whose history this node must yield.
   std::set<std::string> noticed_;  // The texts of the last tick(),
   std::set<std::string> logged_;   // and those of them that are in the log.

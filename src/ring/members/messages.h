@@ -3,6 +3,7 @@
 // Threads: plain values and pure functions.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <optional>
@@ -30,6 +31,10 @@ inline constexpr std::uint8_t kFirstHelloFormat = 1;
 /// A hello has this format only if it has flags, which follow the profile.
 inline constexpr std::uint8_t kFlagsHelloFormat = 3;
 inline constexpr std::uint8_t kReportsRolesFlag = 1;  // See ClientPorts::reports_roles.
+inline constexpr std::uint8_t kProbesFlag = 0x20;     // The sender is about to add the receiver.
+/// A newcomer's EarlyCopyStage. An earlier release ignores these two, and adds it at once.
+inline constexpr std::uint8_t kCopiesEarlyFlag = 0x40;
+inline constexpr std::uint8_t kLacksRoomFlag = 0x80;
 
 /// What a process is to the ring, by its own knowledge.
 enum class Role : std::uint8_t {
@@ -111,6 +116,12 @@ struct Hello {
 
   RingId ring_id() const noexcept { return list.version.ring_id; }
   std::uint32_t process() const noexcept { return clock.origin; }
+  bool has_flag(std::uint8_t flag) const noexcept { return (flags.value_or(0) & flag) != 0; }
+  /// REQUIRES: It has a profile.
+  void add_flag(std::uint8_t flag) noexcept {
+    format = std::max(format, kFlagsHelloFormat);
+    flags = flags.value_or(0) | flag;
+  }
   bool is_excluded() const noexcept { return role > Role::Outside; }
   bool is_outvoted() const noexcept { return trace && trace->is_outvoted; }
 

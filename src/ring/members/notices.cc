@@ -31,6 +31,8 @@ constexpr std::string_view kClaimedText =
     "correct its seeds, or if it should be a ring of its own, remove it from that ring and restart "
     "it";
 
+constexpr std::string_view kJoiningText = "copies its keys, and then becomes a member";
+
 constexpr std::string_view kReplacedText =
     "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
     "place back, stop its successor and run `kvferry ring join` on it";
@@ -176,8 +178,10 @@ std::optional<Notice> Notices::about(const Hello& caller) const {
     return there(Kind::Replaced, kReplacedText);
   }
   // A member's host that calls under another name is reported at that member's address.
-  const bool is_newcomer = caller.role == Role::Outside &&
-                           context_.list().find(id_of(caller.entry)) == nullptr &&
+  // A node that has left is no newcomer, but another host with its tokens is.
+  const bool is_new_host =
+      context_.list().find(id_of(caller.entry)) == nullptr || caller.held_address.empty();
+  const bool is_newcomer = caller.role == Role::Outside && is_new_host &&
                            find_member_at(context_.list(), caller.address) == nullptr;
   if (caller.role == Role::Unconfirmed || is_newcomer) {
     return there(Kind::Proposed,
@@ -201,6 +205,10 @@ void Notices::add_proposals(std::vector<Notice>& notices) const {
     });
     if (change.kind == Change::Kind::Add && !is_reported) {
       const std::string cause = changes_.obstacle(change);
+      if (cause.empty() && changes_.awaits_copy(change)) {
+        notices.push_back(notice_of(Kind::Joining, name, change.address, kJoiningText));
+        continue;
+      }
       notices.push_back(notice_of(
           Kind::Proposed, name, change.address,
           cause.empty() ? "is about to become a member"
@@ -258,7 +266,11 @@ std::vector<Notice> Notices::all() const {
   }
   add_proposals(notices);
   for (const Caller& caller : contacts_.callers()) {
-    if (std::optional<Notice> notice = about(caller.hello)) {
+    const auto is_joining = [name = name_of(caller.hello.entry)](const Notice& one) {
+      return one.kind == Kind::Joining && one.node == name;
+    };
+    if (std::optional<Notice> notice = about(caller.hello);
+        notice && std::ranges::none_of(notices, is_joining)) {
       notices.push_back(std::move(*notice));
     }
   }

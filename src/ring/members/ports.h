@@ -33,6 +33,7 @@ struct LocalFacts {
   Profile profile{};      // Without the fields that this module knows itself.
   bool has_data = false;  // As in HelloTrace.
   Decisions decisions{};
+  EarlyCopyStage early_copy = EarlyCopyStage::Done;
 };
 
 struct HelloResult {

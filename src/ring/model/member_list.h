@@ -24,6 +24,9 @@ inline constexpr std::size_t kFormerAddressesMax = 8;
 
 enum class Standing : std::uint8_t { Member, Leaving, Left };
 
+/// How far a node has come in copying the keys that a planned change would give it.
+enum class EarlyCopyStage : std::uint8_t { Done, Copying, LacksRoom };
+
 /// One node that is or was in the ring. Of two entries for a node, the one with the later
 /// `joined` wins, and then the one with the later standing.
 struct RosterEntry {

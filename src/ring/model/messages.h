@@ -79,6 +79,24 @@ struct StatusTail {
   }
 };
 
+/// The room of a store that has no limit, or that evicts.
+inline constexpr std::uint64_t kAmpleRoom = ~std::uint64_t{0};
+
+/// The fields that protocol 6 adds to a Status, with which the members prepare for one that leaves.
+struct StatusPlans {
+  std::uint64_t departure = 0;   // It identifies the sender's plan to leave, or is 0.
+  std::uint64_t copies_for = 0;  // The departure for which the sender makes an early copy.
+  EarlyCopyStage stage = EarlyCopyStage::Done;
+  std::uint64_t copied_segments = 0;
+  std::uint64_t store_bytes = 0;
+  std::uint64_t room_bytes = kAmpleRoom;
+
+  static auto fields(auto& self) {
+    return std::tie(self.departure, self.copies_for, self.stage, self.copied_segments,
+                    self.store_bytes, self.room_bytes);
+  }
+};
+
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 struct Status {
   using Reply = Status;
@@ -98,13 +116,14 @@ struct Status {
   /// the highest ballot that the sender may have promised.
   NodeState state{};
   std::vector<Incarnation> incarnations{};
-  std::optional<LogStatus> log{};    // Only for a receiver that has offered protocol 2.
-  std::optional<StatusTail> tail{};  // Only with `log`, and for a receiver of protocol 4.
+  std::optional<LogStatus> log{};      // Only for a receiver that has offered protocol 2.
+  std::optional<StatusTail> tail{};    // Only with `log`, and for a receiver of protocol 4.
+  std::optional<StatusPlans> plans{};  // Only with `tail`, and for a receiver of protocol 6.
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
-                    self.records, self.state, self.incarnations, self.log, self.tail);
+                    self.records, self.state, self.incarnations, self.log, self.tail, self.plans);
   }
 };
 
@@ -367,8 +386,9 @@ struct List {
   static constexpr MessageType kType = MessageType::List;
 
   std::vector<std::uint16_t> segments{};
+  std::optional<PlaceSet> places{};  // In protocol 6, they replace those that the sender owns.
 
-  static auto fields(auto& self) { return std::tie(self.segments); }
+  static auto fields(auto& self) { return std::tie(self.segments, self.places); }
 };
 
 struct InspectReply {

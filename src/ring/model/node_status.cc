@@ -62,6 +62,7 @@ Status to_wire(NodeStatus status) {
   }
   if (wire.log) {
     wire.tail = std::move(status.tail);
+    wire.plans = wire.tail ? status.plans : std::nullopt;
   }
   if (status.offers_tail) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kTailOfferId});
@@ -100,7 +101,8 @@ NodeStatus from_wire(Status wire) {
                     .state = std::move(wire.state),
                     .incarnations = std::move(wire.incarnations),
                     .log = std::move(wire.log),
-                    .tail = std::move(wire.tail)};
+                    .tail = std::move(wire.tail),
+                    .plans = wire.plans};
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
   if (take_number(status.incarnations, kFlushStampsOfferId)) {

@@ -44,6 +44,7 @@ struct NodeStatus {
   std::optional<std::vector<FlushStamp>> flushes{};
   /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.
   std::optional<StatusTail> tail{};
+  std::optional<StatusPlans> plans{};  // It travels only with `tail`.
 
   Doubt doubt() const noexcept { return tail ? tail->doubt : Doubt{}; }
   /// Whether the sender no longer works with nodes that lack protocol 2.

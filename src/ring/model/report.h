@@ -170,6 +170,7 @@ struct Notice {
     Settings,
     SharedStore,
     Doubt,
+    Joining,  // It copies its keys, and then becomes a member by itself.
   };
 
   Kind kind = Kind::Stranger;
@@ -178,9 +179,9 @@ struct Notice {
   std::string text{};  // A sentence with the host, the problem and the way out.
 };
 
-inline constexpr std::array<std::string_view, 10> kNoticeNames = {
-    "foreign_store", "stranger",    "replaced", "proposed",     "stale_seeds",
-    "tls",           "certificate", "settings", "shared_store", "doubt"};
+inline constexpr std::array<std::string_view, 11> kNoticeNames = {
+    "foreign_store", "stranger", "replaced",     "proposed", "stale_seeds", "tls",
+    "certificate",   "settings", "shared_store", "doubt",    "joining"};
 
 /// What `kvferry ring force` would do on a node.
 struct ForceReport {
@@ -252,6 +253,7 @@ struct OperatorCommand {
     Add,             // Makes the node `seed` a member, or lets it replace an unreachable one.
     ForcedAdd,       // These two need no majority, and may lose writes.
     ForcedRemove,
+    ForcedLeave,  // It does not check that the other nodes have room.
   };
 
   Kind kind = Kind::Repair;

@@ -129,6 +129,8 @@ inline constexpr std::uint32_t kTailProtocol = 4;
 inline constexpr std::uint32_t kFlushProtocol = 5;
 /// Protocol 6 lets a log flush one database, with the stamps of flush_stamps.h.
 inline constexpr std::uint32_t kFlushStampsProtocol = 6;
+/// It also lets a node copy its keys before it owns them.
+inline constexpr std::uint32_t kEarlyCopyProtocol = 6;
 inline constexpr std::uint32_t kLatestProtocol = kFlushStampsProtocol;
 
 struct Settings {

@@ -32,13 +32,15 @@ struct CommandRoute {
   std::string_view help;
   std::string_view operand{};  // Explains what follows the path, if anything does.
 };
-constexpr std::array<CommandRoute, 11> kCommandRoutes = {{
+constexpr std::array<CommandRoute, 12> kCommandRoutes = {{
     {OperatorCommand::Kind::Repair, "/convergence/repair",
      "compares versions with every peer now, and copies what is newer"},
     {OperatorCommand::Kind::Scrub, "/convergence/scrub",
      "compares the content of this node's keys with the other replicas"},
     {OperatorCommand::Kind::Leave, "/convergence/leave",
      "hands this node's ranges over and takes it out of the ring"},
+    {OperatorCommand::Kind::ForcedLeave, "/convergence/forced_leave",
+     "the same, even if the other nodes lack room for its keys"},
     {OperatorCommand::Kind::Join, "/convergence/join",
      "asks the members to add this node, also after it has left or was removed or replaced"},
     {OperatorCommand::Kind::Force, "/convergence/force",

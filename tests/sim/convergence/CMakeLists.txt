@@ -39,6 +39,7 @@ add_executable(convergence_sim_test
   deferring_test.cc
   doubt_stages_test.cc
   doubt_test.cc
+  early_copy_test.cc
   failover_test.cc
   files_test.cc
   flush_test.cc

@@ -166,6 +166,17 @@ TEST_P(ConvergenceSim, RevivesNoFlushedKeyAndLosesNoLaterWrite) {
   }
 }
 
+TEST_P(ConvergenceSim, ServesThroughOneDeathDuringAChangeOfMembers) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_change(seed, statistics), ""); });
+  for (const std::string_view event : {"deaths during the early copy", "deaths after the switch",
+                                       "flushes done", "nodes joined", "nodes left"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 

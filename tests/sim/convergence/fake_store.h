@@ -43,6 +43,8 @@ struct StoreLimits {
   /// Of a command. Both this and `is_nearly_full` are reported when the store opens.
   std::uint64_t item_bytes_max = 0;
   bool is_nearly_full = false;
+  std::uint64_t used_bytes = 0;  // The store only reports these two.
+  std::uint64_t limit_bytes = 0;
   std::string fatal_key{};  // The work of a log that names it breaks the connection.
   std::string slow_key{};   // A leader's work that names it takes `slow_time`.
   base::Millis slow_time{};

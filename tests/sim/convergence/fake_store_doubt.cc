@@ -7,12 +7,12 @@ namespace kvferry::convergence::sim {
 
 void FakeStore::measure() {
   if (listener_ != nullptr) {
-    const std::uint64_t bytes = server_.limits.is_nearly_full ? 1 : 0;
-    StoreFigures figures{.bytes = bytes,
-                         .limit_bytes = bytes,
-                         .item_bytes_max = server_.limits.item_bytes_max,
-                         .is_damaged = has_met_damage_,
-                         .has_expiring_keys = server_.has_expiring_keys};
+    StoreFigures figures{
+        .bytes = server_.limits.used_bytes,
+        .limit_bytes = server_.limits.is_nearly_full ? 1 : server_.limits.limit_bytes,
+        .item_bytes_max = server_.limits.item_bytes_max,
+        .is_damaged = has_met_damage_,
+        .has_expiring_keys = server_.has_expiring_keys};
     if (server_.follows_wall_clock) {
       figures.clock_lead_ms = server_.clock_offset_ms;
     }

@@ -161,7 +161,7 @@ TEST_P(Joins, ANewRingServesOnceAllSeedsNameAllMembers) {
 TEST_P(Joins, AHandoverGoesOnOnceTheOwnerThatItNamesIsUp) {
   LogStage stage(GetParam(), real_layout(4));
   ASSERT_TRUE(stage.node(3).engine()->command({OperatorCommand::Kind::Leave}));
-  stage.await("the change", [&] { return stage.report(3).condition == Condition::Leaving; });
+  stage.await("the change", [&] { return stage.report(3).generation == 2; });
   const std::string name = stage.report(1).name;
   stage.cluster.kill(stage.node(1));
   stage.run_for(Seconds(5));

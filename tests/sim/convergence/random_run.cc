@@ -261,7 +261,73 @@ class RandomRun {
     simulation_.stop_all();
   }
 
+  void play_change(Fault change) {
+    simulation_.start_all();
+    simulation_.await_serving();
+    workload_.choose_mixture();
+    const auto send_some = [this](Millis length) {
+      for (int count = 0; count < 15; ++count) {
+        run_.world().after(run_.up_to(length), [this] { workload_.send(); });
+      }
+    };
+    send_some(Millis(20));
+    run_.world().run_for(Millis(50));
+    simulation_.await_serving();
+    simulation_.faults().inject(change, cluster_.machine(run_.below(2)), {});
+    Machine& victim = cluster_.any_member();
+    bool has_struck = false;
+    // The traffic is densest around the death, which follows some message of the change.
+    cluster_.fabric().add_hook([&, left = static_cast<int>(10 + run_.below(120))](
+                                   const Transmission& message) mutable {
+      const bool is_step = message.type != MessageType::Status && message.type != MessageType::Log;
+      if (is_step && --left == 9) {
+        send_some(Millis(40));
+      } else if (is_step && left == 0) {
+        run_.world().after({}, [&] {
+          cluster_.kill(victim, run_.chance(0.7));
+          has_struck = true;
+        });
+      }
+    });
+    simulation_.await("the death", [&] { return has_struck; }, Millis(1));
+    count_stage_of_change();
+    run_.world().run_for(kTimeToLiveMax);
+    for (const std::string& key : simulation_.clients().keys()) {
+      await_write(key);
+    }
+    simulation_.start_all();
+    simulation_.settle();
+    simulation_.stop_all();
+  }
+
  private:
+  void count_stage_of_change() {
+    std::string_view stage = "deaths before or after the change";
+    for (const Machine* const machine : cluster_.members()) {
+      const NodeState state = machine->saved_state().value_or(NodeState());
+      if (!state.outgoing.empty()) {
+        stage = state.members.list.version.generation == 1 ? "deaths during the early copy"
+                                                           : "deaths after the switch";
+      }
+    }
+    run_.count(stage);
+  }
+
+  void await_write(const std::string& key) {
+    const Clients::Request* request = nullptr;
+    simulation_.await(
+        "a write of " + key + " without the dead node",
+        [&] {
+          if (request == nullptr || !(request->is_open() || request->has_succeeded())) {
+            request = simulation_.clients().send(cluster_.any_member(),
+                                                 {.kind = Command::Kind::Append, .keys = {key}},
+                                                 Consistency::DcQuorum);
+          }
+          return request != nullptr && request->has_succeeded();
+        },
+        Millis(10));
+  }
+
   /// Two of these stay below kSmallStepsMax. The store's keys do not notice them.
   void step_clock_briefly() {
     Machine* const leader = run_.chance(0.6) ? cluster_.leader() : nullptr;
@@ -640,6 +706,22 @@ std::string run_random_flushes(std::uint64_t seed, Statistics& statistics, Safeg
   } else {
     random.play(Protocols::Any);
   }
+  return run.violation();
+}
+
+std::string run_random_change(std::uint64_t seed, Statistics& statistics) {
+  Run run(seed, statistics);
+  const Fault change =
+      run.one_of({Fault::Join, Fault::Join, Fault::Leave, Fault::Leave, Fault::NewRack});
+  // The machines 0 and 1 share a rack if one of them leaves.
+  Layout layout{.datacenters = {{change == Fault::Leave ? 2U : 1U, run.chance(0.2) ? 2U : 1U, 1}},
+                .stores_reorder = run.chance(0.5),
+                .has_databases = run.chance(0.7)};
+  std::vector<std::string> keys = random_keys(run);
+  if (layout.has_databases) {
+    std::ranges::transform(keys, keys.begin(), name_in_database);
+  }
+  RandomRun(run, std::move(layout), keys).play_change(change);
   return run.violation();
 }
 

@@ -35,6 +35,8 @@ std::string run_random_routine(std::uint64_t seed, Statistics& statistics);
 /// Any of these runs, in a ring that begins with one range, and whose clients flush its databases.
 std::string run_random_flushes(std::uint64_t seed, Statistics& statistics,
                                Safeguard removed = Safeguard::None);
+/// A node joins or leaves amid flushes, and any one node dies meanwhile and stays away.
+std::string run_random_change(std::uint64_t seed, Statistics& statistics);
 /// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);
 

@@ -90,7 +90,7 @@ class RingFlush final : public ClientRequest {
   /// An absent member of an earlier release would ignore the stamp, and keep its keys. A replica
   /// cannot erase before it has read its records, and the log would stand still meanwhile.
   bool can_apply_stamp() const {
-    const auto offers_stamps = [this](NodeId id) { return node_.peers.offers_flush_stamps(id); };
+    const auto offers_stamps = [this](NodeId id) { return node_.peers.offers_protocol_6(id); };
     if (!node_.members.list().exists() ||
         !std::ranges::all_of(node_.roster.others(), offers_stamps)) {
       return false;

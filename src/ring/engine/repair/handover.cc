@@ -22,7 +22,8 @@ void Handover::step() {
   const Standing standing = node_.roster.own().entry.standing;
   obstacle_.clear();
   // The others no longer connect to a node that was removed, so it keeps its data.
-  if (is_running_ || !node_.state.is_ready() || standing == Standing::Left) {
+  if (is_running_ || !node_.state.is_ready() || standing == Standing::Left ||
+      !node_.incoming.empty()) {
     return;
   }
   if (node_.state.get().outgoing.empty() && standing == Standing::Leaving) {
@@ -171,8 +172,8 @@ void Handover::end(bool is_done) {
 
 Progress Handover::progress() const {
   Progress progress = progress_;
-  progress.is_running =
-      !node_.state.get().outgoing.empty() && node_.roster.own().entry.standing != Standing::Left;
+  progress.is_running = !node_.incoming.contains(node_.state.get().outgoing) &&
+                        node_.roster.own().entry.standing != Standing::Left;
   progress.total = progress.is_running ? node_.records.segment_count() : 0;
   return progress;
 }

@@ -239,7 +239,8 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     const bool is_from_new_store =
         options_.replaces_equal && wanted.version.is_zero() && reply_.incarnation != incarnation_;
     const bool has_store_failed = !node_.state.is_current(generation_);
-    const bool is_still_wanted = puller_.replica_.owns(wanted.key) && !is_obsolete(wanted.key);
+    const bool is_still_wanted =
+        puller_.replica_.owns(wanted.key) != options_.is_early && !is_obsolete(wanted.key);
     if (has_store_failed || is_from_new_store || !is_still_wanted) {
       return Verdict::Fail;
     }
@@ -278,6 +279,9 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
   }
 
   bool is_obsolete(const std::string& key) const {
+    if (options_.is_early) {
+      return !node_.incoming.contains(node_.layout().place_of(key));
+    }
     const auto is_later = [&](const Promise& promise) {
       return promise.ballot > options_.log->ballot &&
              promise.places.contains(node_.layout().place_of(key));
@@ -560,6 +564,9 @@ bool Puller::is_too_large(const Record& record) const {
 }
 
 bool Puller::may_install_logged(std::string_view key, const PullOptions& options) const {
+  if (options.is_early) {
+    return true;  // The copy for the range's next log replaces a version that was rolled back.
+  }
   const bool is_recovery = options.rights != nullptr;
   return !(is_recovery && options.rights->is_last_resort) &&
          logs_.may_install_logged(key, options.cause, is_recovery);

@@ -71,6 +71,7 @@ struct PullOptions {
   /// The source has voted with the wanted versions, so they hold even below the horizon.
   bool trusts_wanted = false;
   bool replaces_equal = false;  // The source's content also replaces an equal version.
+  bool is_early = false;        // It takes the keys of NodeRuntime::incoming instead of owned ones.
   std::shared_ptr<const RecoveryRights> rights{};
   std::shared_ptr<const LogCopy> log{};
 };

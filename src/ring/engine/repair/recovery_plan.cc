@@ -73,12 +73,14 @@ class RecoveryPlanner {
     return has_local && has_remote;
   }
 
-  /// Whether the previous owner in this rack counts as one more complete replica, so that a join
+  /// Whether the previous owner in this rack counts as one more complete replica, so that a change
   /// survives the failure of another owner. It has each write that this rack confirmed before the
-  /// join, and a newcomer that has lost nothing since has each later one.
+  /// change, and a new owner that has lost nothing since has each later one.
   bool has_intact_predecessor() const {
     const MemberList& list = node_.members.list();
-    if (!list.has_joined_with(node_.self(), node_.state.get().incarnation)) {
+    const bool is_heir =
+        node_.has_inherited(missing_) && node_.inheritance.places.contains(missing_);
+    if (!is_heir && !list.has_joined_with(node_.self(), node_.state.get().incarnation)) {
       return false;
     }
     const RosterEntry& own = node_.roster.own().entry;
@@ -86,7 +88,7 @@ class RecoveryPlanner {
     for (const ListedMember& member : list.members) {
       const bool is_in_rack =
           member.entry.datacenter == own.datacenter && member.entry.rack == own.rack;
-      const bool may_have_writes = !member.has_left() || member.was_removed;
+      const bool may_have_writes = !member.has_left() || (member.was_removed && !is_heir);
       if (member.id == node_.self() || !is_in_rack || !may_have_writes) {
         continue;
       }

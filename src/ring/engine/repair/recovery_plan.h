@@ -5,7 +5,7 @@
 // Every acknowledged write is on a majority of a datacenter's N replicas, so any N - majority + 1
 // complete ones have all of them. If there are fewer, the replica copies from every node that may
 // have something: the other owners, previous owners, and one replica in another datacenter. A
-// newcomer may count the previous owner in its rack as one of the complete replicas.
+// new owner may count the previous owner in its rack as one of the complete replicas.
 //
 // Threads: one.
 #pragma once

@@ -132,7 +132,8 @@ class Round : public std::enable_shared_from_this<Round> {
     const std::size_t count = std::min(part_segments_, segments_.size() - next_);
     const auto part = std::span(segments_).subspan(next_, count);
     next_ += count;
-    copy_part({.segments = {part.begin(), part.end()}},
+    copy_part({.segments = {part.begin(), part.end()},
+               .places = options_.pull.is_early ? std::optional(options_.places) : std::nullopt},
               [this, count, lane = std::move(lane)](bool is_answered) mutable {
                 has_failed_ = has_failed_ || !is_answered;
                 copied_ += count;
@@ -295,14 +296,15 @@ void serve_list(NodeContext& node, NodeId sender, const List& request, Respond<L
     return;
   }
   node.records.list(request.segments,
-                    [&node, sender, generation = node.state.generation(),
+                    [&node, sender, places = request.places, generation = node.state.generation(),
                      respond = std::move(respond)](std::vector<Record>* records) mutable {
                       if (records == nullptr || !node.state.is_current(generation)) {
                         respond(nullptr);
                         return;
                       }
                       std::erase_if(*records, [&](const Record& record) {
-                        return node.layout().range_of(record.key).find(sender) == nullptr;
+                        return places ? !places->contains(node.layout().place_of(record.key))
+                                      : node.layout().range_of(record.key).find(sender) == nullptr;
                       });
                       ListReply reply{.source = own_identity(node),
                                       .horizon = node.state.get().horizon,

@@ -289,6 +289,13 @@ bool LocalState::is_full() const {
   return node_.environment.now() < full_until_ || !figures_.write_refusal.empty();
 }
 
+std::optional<std::uint64_t> LocalState::room_bytes() const {
+  if (opening_.evicts || opening_.is_volatile || figures_.limit_bytes == 0) {
+    return std::nullopt;
+  }
+  return is_full() ? 0 : figures_.limit_bytes - std::min(figures_.limit_bytes, figures_.bytes);
+}
+
 void LocalState::note_full() {
   if (!is_full()) {
     node_.announce();
@@ -489,7 +496,8 @@ void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
   if (!is_ready()) {
     return;
   }
-  if (knows_store_epoch_ || !state_.complete.empty() || host_.record_count() != 0) {
+  if (knows_store_epoch_ || !state_.complete.empty() || host_.record_count() != 0 ||
+      !node_.incoming.empty()) {
     wipe();
     return;
   }

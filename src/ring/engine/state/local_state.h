@@ -63,6 +63,10 @@ class LocalState final : public StoreListener {
   /// Whether the store refuses writes, or has done so within kFullTime.
   bool is_full() const;
   void note_full();
+  /// Returns nothing for a cache, and for a store without a limit.
+  std::optional<std::uint64_t> room_bytes() const;
+  /// Whether the store has the state of a node with another name.
+  bool is_borrowed() const noexcept { return is_borrowed_; }
   /// Whether the replica votes for everything that it owns.
   bool is_whole() const { return is_ready() && !is_withdrawn() && state_.complete == state_.owned; }
   /// Whether this process has accepted a store as its own.
@@ -170,7 +174,7 @@ class LocalState final : public StoreListener {
   bool has_loaded_ = false;
   bool has_failed_copy_ = false;  // During the present doubt.
   bool is_only_empty_ = false;
-  bool is_borrowed_ = false;  // The store has the state of a node with another name.
+  bool is_borrowed_ = false;
   bool is_dirty_ = false;
   bool is_saving_ = false;
   bool knows_store_epoch_ = false;  // False for a store that had no state, until recovery ends.

@@ -50,6 +50,21 @@ struct NodeContext : NodeRuntime {
     return Stamp::at(state.get().horizon.unix_ms() - settings.horizon_lag.count());
   }
 
+  /// Whether some of these places came from the member that has just left, and the store has lost
+  /// nothing since before that. Like a newcomer, the node has then forgotten no vote there.
+  bool has_inherited(const PlaceSet& places) const {
+    return inheritance.generation == members.list().version.generation &&
+           inheritance.ring_hash == layout().hash() &&
+           inheritance.incarnation == state.get().incarnation &&
+           inheritance.places.overlaps(places);
+  }
+
+  struct Inheritance {
+    std::uint64_t generation = 0;  // These two are those after the change.
+    std::uint64_t ring_hash = 0;
+    Stamp incarnation{};
+    PlaceSet places{};
+  } inheritance;
   members::Members members;
   LocalState state;
   RecordIndex records;

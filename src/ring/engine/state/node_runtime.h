@@ -79,6 +79,7 @@ struct NodeRuntime {
   /// repair/database_eraser.h turns the first kind into the second.
   FlushStamps known_flushes;
   FlushStamps applied_flushes;
+  PlaceSet incoming;  // The places of a running early copy; see repair/early_copy.h.
 
  private:
   JobRunner& jobs_;

@@ -158,10 +158,10 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
   });
 }
 
-bool Peers::offers_flush_stamps(NodeId id) const {
+bool Peers::offers_protocol_6(NodeId id) const {
   const Peer* const peer = find(id);
   return node_.settings.protocol >= kFlushStampsProtocol &&
-         (id == node_.self() || (peer != nullptr && peer->offers_flush_stamps));
+         (id == node_.self() || (peer != nullptr && peer->offers_protocol_6));
 }
 
 bool Peers::lacks_flush_protocol() const {

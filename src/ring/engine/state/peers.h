@@ -50,10 +50,10 @@ struct Peer {
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
-  bool offers_logs = false;          // It speaks protocol 2.
-  bool offers_tail = false;          // It speaks protocol 4.
-  bool offers_flush_stamps = false;  // It speaks protocol 6. That is kept while it is down.
-  bool is_local = false;             // It is in this node's datacenter.
+  bool offers_logs = false;        // It speaks protocol 2.
+  bool offers_tail = false;        // It speaks protocol 4.
+  bool offers_protocol_6 = false;  // It speaks protocol 6. That is kept while it is down.
+  bool is_local = false;           // It is in this node's datacenter.
 };
 
 class Peers {
@@ -100,7 +100,7 @@ class Peers {
   /// Whether this node, or a peer that is up, lacks protocol 5.
   bool lacks_flush_protocol() const;
   /// Whether this node has protocol 6, and the member had it in its last status.
-  bool offers_flush_stamps(NodeId id) const;
+  bool offers_protocol_6(NodeId id) const;
   /// Whether all owners of the range are known to have the `memory` store or memcached.
   bool are_caches(const Range& range) const;
 

@@ -94,6 +94,12 @@ base::Result<std::shared_ptr<const Layout>> Roster::lay_out_with(const RosterEnt
   return lay_out(members, id_of(entry));
 }
 
+base::Result<std::shared_ptr<const Layout>> Roster::lay_out_without(NodeId member) const {
+  Members members = members_;
+  members.at(member).entry.standing = Standing::Left;
+  return lay_out(members, 0);
+}
+
 base::Result<Roster::Change> Roster::replace(Members members, std::uint64_t hash, PlaceSet missed) {
   if (hash == 0) {
     for (const auto& [id, member] : members) {

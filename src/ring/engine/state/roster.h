@@ -64,6 +64,7 @@ class Roster {
 
   /// Returns the layout that the ring would have with `entry` as a further member.
   base::Result<std::shared_ptr<const Layout>> lay_out_with(const RosterEntry& entry) const;
+  base::Result<std::shared_ptr<const Layout>> lay_out_without(NodeId member) const;
 
  private:
   using Members = std::map<NodeId, Member>;

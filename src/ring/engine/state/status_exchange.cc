@@ -360,7 +360,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     on_peer_changed();
   }
   peer.offers_tail = status.offers_tail;
-  peer.offers_flush_stamps = status.flushes.has_value();
+  peer.offers_protocol_6 = status.flushes.has_value();
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);

@@ -25,6 +25,9 @@ std::uint64_t hash_news(NodeStatus status) {
   status.state.roster.clear();
   status.incarnations.clear();
   status.item_bytes_max.reset();
+  if (status.plans) {
+    status.plans->copied_segments = status.plans->store_bytes = status.plans->room_bytes = 0;
+  }
   if (status.tail) {
     status.tail->saved_synced = {};
     status.tail->mark = {};

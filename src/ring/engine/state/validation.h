@@ -86,7 +86,8 @@ inline bool is_valid(const Digests& request, unsigned segment_bits) {
 }
 
 inline bool is_valid(const List& request, unsigned segment_bits) {
-  return are_below(request.segments, segment_bits);
+  return are_below(request.segments, segment_bits) &&
+         (!request.places || request.places->is_well_formed());
 }
 
 inline bool is_valid(const Inspect& request, unsigned /*segment_bits*/) {

@@ -105,6 +105,7 @@ JobTracker::Finding JobTracker::examine(const Report& report) const {
     case OperatorCommand::Kind::Scrub:
       return examine_scrub(report);
     case OperatorCommand::Kind::Leave:
+    case OperatorCommand::Kind::ForcedLeave:
       return examine_leave(report);
     case OperatorCommand::Kind::Add:
     case OperatorCommand::Kind::ForcedAdd:
@@ -151,7 +152,7 @@ JobTracker::Finding JobTracker::examine_scrub(const Report& report) const {
   return {Activity::Working, scrubbed_keys_text(report.scrub)};
 }
 
-JobTracker::Finding JobTracker::examine_leave(const Report& report) {
+JobTracker::Finding JobTracker::examine_leave(const Report& report) const {
   if (report.condition == Condition::Left) {
     return {Activity::Done,
             fmt::format("{} has left the ring; move its clients to other nodes, then stop it",
@@ -160,13 +161,20 @@ JobTracker::Finding JobTracker::examine_leave(const Report& report) {
   if (report.condition == Condition::Leaving) {
     return {Activity::Working, "handing over, " + segments_text(report.handover)};
   }
+  // A serving node has given its plan up.
+  if (report.condition == Condition::Serving && activity_ == Activity::Working &&
+      !report.blocked_by.empty()) {
+    return {Activity::Incomplete, report.blocked_by};
+  }
   return {Activity::Idle, fmt::format("the node is {}", name_of(report.condition))};
 }
 
 JobTracker::Finding JobTracker::examine_recovery(const Report& report) const {
   const bool is_forced = command_.kind == OperatorCommand::Kind::Force;
   const std::string state = fmt::format("{} is {}", report.name, name_of(report.condition));
-  switch (report.condition) {
+  const bool copies_early = report.recovery.is_running && (report.condition == Condition::Left ||
+                                                           report.condition == Condition::Proposed);
+  switch (copies_early ? Condition::Recovering : report.condition) {
     case Condition::Serving:
       // A node that has recovered still fails requests while one of its ranges has no leader.
       if (is_forced && std::ranges::any_of(report.ranges, lacks_own_leader)) {
@@ -215,6 +223,10 @@ JobTracker::Finding JobTracker::examine_addition(const Report& report) const {
     return node == name && at == address;
   };
   for (const convergence::Notice& notice : report.notices) {
+    if (is_subject(notice.node, notice.address) &&
+        notice.kind == convergence::Notice::Kind::Joining) {
+      return {Activity::Working, notice.text};
+    }
     if (is_subject(notice.node, notice.address) &&
         notice.kind < convergence::Notice::Kind::StaleSeeds) {
       return {notice.kind == convergence::Notice::Kind::ForeignStore ? Activity::Incomplete

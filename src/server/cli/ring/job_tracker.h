@@ -55,7 +55,7 @@ class JobTracker {
   Finding examine_addition(const convergence::Report& report) const;
   Finding examine_removal(const convergence::Report& report) const;
   Finding examine_failover(const convergence::Report& report) const;
-  static Finding examine_leave(const convergence::Report& report);
+  Finding examine_leave(const convergence::Report& report) const;
 
   convergence::OperatorCommand command_;
   convergence::Report before_;

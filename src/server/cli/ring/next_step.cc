@@ -233,6 +233,14 @@ class StepFinder {
                         {command("add", seed_of(notice.node, notice.address))}};
       }
     }
+    // If the member shares its rack, a removal would give its keys to nodes that may lack the room.
+    const std::string rack = down.front().substr(0, down.front().rfind('/') + 1);
+    if (std::ranges::count_if(report_.members, [&rack](const MemberReport& member) {
+          return member.name.starts_with(rack) && member.condition != Condition::Left;
+        }) > 1) {
+      return NextStep{"write the files for a replacement, start it with them, and look again",
+                      {replacing_command(down.front())}};
+    }
     return NextStep{fmt::format("start a replacement with the files of '{}', and look again. "
                                 "If you want one replica fewer instead, take the node out",
                                 replacing_command(down.front())),

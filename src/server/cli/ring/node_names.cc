@@ -73,7 +73,8 @@ base::Result<std::string> find_added_node(std::string_view given,
                                           const convergence::Report& report) {
   FittingNodes found;
   for (const convergence::Notice& notice : report.notices) {
-    if (notice.kind == convergence::Notice::Kind::Proposed) {
+    if (notice.kind == convergence::Notice::Kind::Proposed ||
+        notice.kind == convergence::Notice::Kind::Joining) {
       add_if_meant(given, notice.node, notice.address, found);
     }
   }

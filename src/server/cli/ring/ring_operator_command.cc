@@ -46,7 +46,7 @@ constexpr std::array<RingVerb, 9> kRingVerbs = {
     {{"status", std::nullopt},
      {"repair", OperatorCommand::Kind::Repair},
      {"scrub", OperatorCommand::Kind::Scrub},
-     {"leave", OperatorCommand::Kind::Leave},
+     {"leave", OperatorCommand::Kind::Leave, {}, OperatorCommand::Kind::ForcedLeave},
      {"join", OperatorCommand::Kind::Join},
      {"force", OperatorCommand::Kind::Force},
      {"add", OperatorCommand::Kind::Add, "the new node, such as 10.0.4.2",

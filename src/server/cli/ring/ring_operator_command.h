@@ -11,7 +11,8 @@ namespace kvferry::cli {
 
 inline constexpr std::string_view kRingOperatorUsage =
     "usage: kvferry ring status [--json] [ADDRESS]\n"
-    "       kvferry ring repair|scrub|leave|join [--no-wait] [ADDRESS]\n"
+    "       kvferry ring repair|scrub|join [--no-wait] [ADDRESS]\n"
+    "       kvferry ring leave [--force] [--no-wait] [ADDRESS]\n"
     "       kvferry ring force [--check] [--no-wait] [ADDRESS]\n"
     "       kvferry ring add|remove [--force] [--no-wait] [ADDRESS] NODE\n"
     "       kvferry ring failover [--force] [--no-wait] [ADDRESS] DATACENTER\n"
@@ -32,7 +33,8 @@ inline constexpr std::string_view kRingOperatorUsage =
     "             - a node that doubts its store refills itself now, or keeps its data if no\n"
     "               other replica is better\n"
     "  --check    only says what force would do\n"
-    "  --force    goes ahead without the unreachable nodes; their last writes may be lost\n"
+    "  --force    goes ahead without the unreachable nodes; their last writes may be lost.\n"
+    "             It also skips the check that the new owners have room for the keys\n"
     "  --json     prints the node's report as JSON\n"
     "  --no-wait  returns once the node has accepted the command, without showing progress\n"
     "Exit status: 0 healthy or finished, 1 unhealthy or refused, 2 usage, 3 no report from the "

@@ -179,7 +179,7 @@ std::string ranges_text(const convergence::Report& report) {
 std::string running_jobs_text(const convergence::Report& report) {
   std::string text;
   // A node that waits for the ring or its store has a recovery ahead, but has not begun it.
-  if (report.recovery.is_running && report.condition == Condition::Recovering) {
+  if (report.recovery.is_running && report.condition >= Condition::Recovering) {
     text += fmt::format("recovery: {}\n", segments_text(report.recovery));
   }
   if (report.handover.is_running) {
@@ -366,7 +366,8 @@ std::string change_warning_text(const convergence::OperatorCommand& command,
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;
   const auto subject = std::ranges::find_if(before.members, [&](const auto& member) {
     return removes ? member.name == command.node || member.address == command.node
-                   : command.kind == Kind::Leave && member.is_self;
+                   : (command.kind == Kind::Leave || command.kind == Kind::ForcedLeave) &&
+                         member.is_self;
   });
   if (subject == before.members.end() || subject->condition == Condition::Left) {
     return text;

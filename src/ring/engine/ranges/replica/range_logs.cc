@@ -26,8 +26,9 @@ void remove_slot(NodeContext& node, std::uint64_t slot) {
   });
 }
 
-bool is_newcomer(const NodeContext& node) {
-  return node.members.list().has_joined_with(node.self(), node.state.get().incarnation);
+bool is_newcomer(const NodeContext& node, const PlaceSet& places) {
+  return node.members.list().has_joined_with(node.self(), node.state.get().incarnation) ||
+         node.has_inherited(places);
 }
 
 /// Removes what a release without protocol 4 cannot read.
@@ -280,7 +281,7 @@ void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::
     join_log(edit(), node_.self(),
              {.config = config, .places = places, .slot = node_.environment.random() | 1U},
              directory_.guards_commits(config) ? std::optional(history) : std::nullopt,
-             is_newcomer(node_),
+             is_newcomer(node_, places),
              node_.settings.has(Safeguard::InheritFlush) ? flush : log::PendingFlush());
   }
 }
@@ -403,7 +404,7 @@ SurveyReply RangeLogs::describe(const Survey& request) const {
                     .replicas = replicas_at(request.places),
                     .is_refilled = is_refilled_,
                     .is_unfit_source = node_.state.is_unfit_source(),
-                    .is_newcomer = is_newcomer(node_)};
+                    .is_newcomer = is_newcomer(node_, request.places)};
   for (const StoredReplica& stored : reply.replicas) {
     reply.is_complete = reply.is_complete && !is_remembered(stored);
     const RangeReplica* const replica = find(stored.config.ballot);

@@ -1,0 +1,220 @@
+#include "ring/engine/repair/early_copy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/check.h"
+#include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/round.h"
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// Each further pass copies what the clients have written during the one before.
+constexpr unsigned kEarlyPassesMax = 3;
+/// After this many failed rounds, the node leaves the rest to its recovery.
+constexpr unsigned kEarlyFailuresMax = 8;
+/// The copy stops when only this share of the store's limit is free.
+constexpr double kEarlyRoomShareMin = 0.05;
+
+}  // namespace
+
+/// A store that has been a member's may hold writes that the ring needs, so it stays as it is.
+bool EarlyCopy::is_newcomer() const {
+  return node_.settings.protocol >= kEarlyCopyProtocol && node_.roster.has_left() &&
+         node_.members.role() == members::Role::Outside && !node_.state.is_borrowed() &&
+         (node_.members.state().held_address.empty() ||
+          node_.incoming.contains(node_.state.get().outgoing));
+}
+
+std::optional<EarlyCopy::Plan> EarlyCopy::find_plan() const {
+  Plan plan{.subject = node_.self(),
+            .ring_hash = node_.layout().hash(),
+            .incarnation = node_.state.get().incarnation};
+  if (is_newcomer()) {
+    return node_.members.is_probed() ? std::optional(plan) : std::nullopt;
+  }
+  // A replica in doubt can refill itself only without outgoing keys.
+  if (node_.roster.own().entry.standing != Standing::Member || node_.state.doubt().exists()) {
+    return std::nullopt;
+  }
+  for (const NodeId id : node_.roster.others()) {
+    const NodeStatus* const status = node_.peers.in_step(id);
+    plan.subject = id;
+    if (status != nullptr && status->plans) {
+      plan.departure = status->plans->departure;
+    } else {
+      // A broken connection does not end the plan.
+      plan.departure = run_ != nullptr && run_->plan.subject == id ? departure() : 0;
+    }
+    if (plan.departure != 0) {
+      return plan;
+    }
+  }
+  return std::nullopt;
+}
+
+void EarlyCopy::step() {
+  const std::optional<Plan> plan = find_plan();
+  if (run_ != nullptr && run_->plan != plan) {
+    end();
+  }
+  if (!plan || !node_.state.is_whole() || node_.state.get().phase != Phase::Enforced) {
+    return;
+  }
+  // Keys that await a handover may be the only ones at their log's position, and must not change.
+  if (run_ == nullptr && (is_newcomer() || node_.state.get().outgoing.empty())) {
+    begin(*plan);
+  }
+  if (run_ == nullptr) {
+    return;
+  }
+  const EarlyCopyStage stage =
+      is_nearly_full() ? EarlyCopyStage::LacksRoom : EarlyCopyStage::Copying;
+  if (run_->stage != EarlyCopyStage::Done && run_->stage != stage) {
+    enter(stage);
+  } else if (run_->stage == EarlyCopyStage::Copying && !run_->is_pulling &&
+             run_->retry.is_due(node_.environment.now())) {
+    pull_next();
+  }
+  // The leaving member decides the change, so this store cannot have voted at these places yet.
+  if (plan->departure != 0 && run_->next_layout != nullptr && logs_.are_up_to_date()) {
+    node_.inheritance = {.generation = node_.members.list().version.generation + 1,
+                         .ring_hash = run_->next_layout->hash(),
+                         .incarnation = plan->incarnation,
+                         .places = node_.incoming};
+  }
+}
+
+void EarlyCopy::begin(const Plan& plan) {
+  run_ = std::make_shared<Run>(Run{.plan = plan, .pass_began = node_.environment.now()});
+  const auto next = plan.departure == 0 ? node_.roster.lay_out_with(node_.roster.own().entry)
+                                        : node_.roster.lay_out_without(plan.subject);
+  // The horizon does not wait for a newcomer. Its recovery therefore needs another replica, which
+  // shows the keys whose tombstones have been purged since the copy.
+  if (next && (plan.departure != 0 || (*next)->ranges().front().owners.size() > 1)) {
+    run_->next_layout = *next;
+    run_->missing = (*next)->owned().without(node_.layout().owned());
+  }
+  node_.incoming = run_->missing;
+  node_.state.edit().outgoing.add(node_.incoming);
+  enter(run_->missing.empty() ? EarlyCopyStage::Done : EarlyCopyStage::Copying);
+}
+
+void EarlyCopy::end() {
+  // A newcomer runs no handover. If its store was empty before, all that it has is the copy.
+  const StoreOpening& store = node_.state.opening();
+  if (run_->plan.departure == 0 && is_newcomer() && !node_.members.is_probed() &&
+      node_.state.is_ready() && !store.has_records && !store.has_data) {
+    node_.state.edit().outgoing = {};
+    node_.state.start_empty();
+  }
+  run_.reset();
+  node_.incoming = {};
+  node_.announce();
+}
+
+bool EarlyCopy::is_nearly_full() const {
+  const std::optional<std::uint64_t> room = node_.state.room_bytes();
+  const auto limit = static_cast<double>(node_.state.figures().limit_bytes);
+  // A volume that other files have nearly filled may still have room for much more than the store.
+  return room && static_cast<double>(*room) <= limit * kEarlyRoomShareMin &&
+         *room <= node_.state.figures().bytes;
+}
+
+/// Prefers the owner in this rack, which the change is about to relieve.
+NodeId EarlyCopy::find_source(const Range& range) const {
+  const auto source = std::ranges::find_if(range.owners, [&](const Owner& owner) {
+    const NodeStatus* const status = node_.peers.in_step(owner.id);
+    return status != nullptr && status->state.complete.contains(range.places) &&
+           node_.peers.is_responsive(owner.id) && !node_.peers.is_doubted(owner.id) &&
+           node_.peers.offers_protocol_6(owner.id);
+  });
+  return source == range.owners.end() ? NodeId() : source->id;
+}
+
+void EarlyCopy::pull_next() {
+  NodeId source = 0;
+  PlaceSet places;
+  for (const Range& range : node_.layout().ranges()) {
+    const NodeId candidate = range.places.overlaps(run_->missing) ? find_source(range) : NodeId();
+    if (candidate != 0 && (source == 0 || candidate == source)) {
+      source = candidate;
+      places.add(range.places.intersection(run_->missing));
+    }
+  }
+  // The copy takes versions that no log has vouched for, so it must touch no key of a replica.
+  KVF_CHECK(!places.overlaps(node_.layout().owned()));
+  run_->is_pulling = true;
+  // A restart must find the places marked before the store has any of their keys.
+  node_.state.save([this, run = run_, source, places](bool is_saved) {
+    const auto is_over = [this, run] {
+      return run != run_ || run->stage != EarlyCopyStage::Copying;
+    };
+    const auto on_round = [this, run, is_over, places](bool is_done) {
+      run->is_pulling = false;
+      if (!is_over()) {
+        on_pulled(places, is_done);
+      }
+    };
+    if (!is_saved || source == 0 || is_over()) {
+      on_round(false);
+      return;
+    }
+    run_round(node_, puller_, source,
+              {.pull = {.cause = RepairCause::Recovery, .is_early = true},
+               .places = places,
+               .uses_digests = false,
+               .is_superseded = is_over,
+               .progress = &run->round},
+              on_round);
+  });
+}
+
+void EarlyCopy::on_pulled(const PlaceSet& places, bool is_done) {
+  Run& run = *run_;
+  const base::SteadyTime now = node_.environment.now();
+  run.round = {};
+  node_.wake();
+  if (!is_done && ++run.failures < kEarlyFailuresMax) {
+    node_.wake_after(run.retry.on_failure(now));
+    return;
+  }
+  run.missing = run.missing.without(places);
+  if (is_done && !run.missing.empty()) {
+    return;
+  }
+  const bool was_long = now - std::exchange(run.pass_began, now) > node_.settings.retry_window;
+  if (is_done && was_long && ++run.passes < kEarlyPassesMax) {
+    run.missing = node_.incoming;
+  } else {
+    enter(EarlyCopyStage::Done);
+  }
+}
+
+void EarlyCopy::enter(EarlyCopyStage stage) {
+  run_->stage = stage;
+  if (stage == EarlyCopyStage::LacksRoom) {
+    node_.log(base::LogLevel::Warning,
+              "the store has no room for the keys that a change of members would give this node");
+  }
+  node_.members.touch();
+  node_.announce();
+}
+
+EarlyCopyStage EarlyCopy::stage() const {
+  if (run_ != nullptr) {
+    return run_->stage;
+  }
+  return is_newcomer() ? EarlyCopyStage::Copying : EarlyCopyStage::Done;
+}
+
+Progress EarlyCopy::progress() const {
+  if (run_ == nullptr || run_->stage != EarlyCopyStage::Copying) {
+    return {};
+  }
+  return {.is_running = true, .done = run_->round.done, .total = node_.records.segment_count()};
+}
+
+}  // namespace kvferry::convergence
