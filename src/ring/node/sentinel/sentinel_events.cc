@@ -1,7 +1,6 @@
 #include "ring/node/sentinel/sentinel_events.h"
 
 #include <fmt/format.h>
-#include <utility>
 
 namespace kvferry::ring {
 
@@ -44,7 +43,9 @@ std::vector<SentinelEvents::Event> SentinelEvents::follow(const SentinelView& vi
   const bool announces = announcements_ < kReplicaAnnouncementDelays.size() &&
                          now - switched_at_ >= kReplicaAnnouncementDelays.at(announcements_);
   announcements_ += announces ? 1 : 0;
-  const std::set<std::string> down_before = std::exchange(down_, {});
+  // A node that restarts is missing from the view until it has read its store, so it stays in
+  // down_.
+  down_.erase(view.primary->id);
   for (const SentinelView::Node& node : view.nodes) {
     if (!view.is_replica(node)) {
       continue;
@@ -57,11 +58,8 @@ std::vector<SentinelEvents::Event> SentinelEvents::follow(const SentinelView& vi
     if (announces) {
       publish("+slave");
     }
-    if (node.is_serving == down_before.contains(node.id)) {
+    if (node.is_serving ? down_.erase(node.id) != 0 : down_.insert(node.id).second) {
       publish(node.is_serving ? "-sdown" : "+sdown");
-    }
-    if (!node.is_serving) {
-      down_.insert(node.id);
     }
   }
   return events;

@@ -1,6 +1,7 @@
 #include "ring/node/sentinel/sentinel_events.h"
 
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -44,6 +45,16 @@ TEST_F(SentinelEventsTest, EachChangeOfAReplicaIsPublishedOnce) {
   view_.nodes[1].is_serving = view_.nodes[2].is_serving = true;
   EXPECT_EQ(published(), "-sdown slave b:1 b 1 @ ring a 1;");
   EXPECT_EQ(published(), "");
+}
+
+TEST_F(SentinelEventsTest, TheReturnOfAReplicaIsPublishedAlthoughItWasUnlistedMeanwhile) {
+  const std::vector<SentinelView::Node> healthy = view_.nodes;
+  view_.nodes[1].is_serving = false;
+  EXPECT_EQ(published(), "+sdown slave b:1 b 1 @ ring a 1;");
+  view_.nodes.resize(1);
+  EXPECT_EQ(published(), "");
+  view_.nodes = healthy;
+  EXPECT_EQ(published(), "-sdown slave b:1 b 1 @ ring a 1;");
 }
 
 TEST_F(SentinelEventsTest, TheReplicasAreAnnouncedTwiceAfterTheElectionsResult) {
