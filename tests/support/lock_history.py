@@ -26,8 +26,8 @@ SCRIPTS = {
     "extend": "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('PEXPIRE', KEYS[1], ARGV[2]) or 0",
     "release": "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0",
     # A window has the token of the request that opened it. The reply is that token if the request is admitted.
-    "hit": """if redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX') then redis.call('DEL', 'hits') end
-              return redis.call('INCR', 'hits') <= %d and redis.call('GET', KEYS[1]) or 0""" % LIMIT,
+    "hit": """if redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX') then redis.call('DEL', '{window}hits') end
+              return redis.call('INCR', '{window}hits') <= %d and redis.call('GET', KEYS[1]) or 0""" % LIMIT,
 }
 
 

@@ -56,9 +56,12 @@ class ServerProcess(Process):
     def thaw(self):
         os.kill(self.pid, signal.SIGCONT)
 
-    def kill(self):
+    def terminate(self):
+        self.kill(signal.SIGTERM)
+
+    def kill(self, signal_number=signal.SIGKILL):
         with contextlib.suppress(ProcessLookupError):
-            os.kill(self.pid, signal.SIGKILL)
+            os.kill(self.pid, signal_number)
         wait_for(lambda: not self.is_alive(), PATIENCE_SECONDS, "the server has ended")
 
 

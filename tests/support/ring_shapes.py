@@ -15,6 +15,7 @@ from typing import NamedTuple
 import pytest
 
 from support.converging_ring import PATIENCE_SECONDS, Strings, name_of
+from support.managed_ring import ManagedRing
 from support.ring import engine_in_turn
 from support.sentinel_ring import SentinelPorts
 from support.serial_history import ALL_FORMS, LISTS, STORE_FORMS, STRINGS
@@ -56,8 +57,13 @@ def on_shapes(**left_out: str):
 class ShapedRing(SentinelPorts, TrialRing):
     """Takes the options of TrialRing. The shapes take turns on the I/O engines, and `engine` shifts that order."""
 
+    def __new__(cls, _folder, shape: Shape, *_, **_options):
+        return super().__new__(ShapedManagedRing if shape.store == "managed" else cls)
+
     def __init__(self, folder, shape: Shape, engine: int = 0, workers: int = 1, **options):
-        super().__init__(folder, engine_in_turn(SHAPES.index(shape) + engine), shape.store, LAYOUTS[shape.layout], **options)
+        if shape.store != "managed":
+            options["store"] = shape.store
+        super().__init__(folder, engine_in_turn(SHAPES.index(shape) + engine), places=LAYOUTS[shape.layout], **options)
         self.shape, self.workers = shape, workers
         self.commands, self.forms = (STRINGS + LISTS, ALL_FORMS) if shape.has_servers else (STRINGS, STORE_FORMS)
         for node in self.nodes:
@@ -87,3 +93,7 @@ class ShapedRing(SentinelPorts, TrialRing):
         applied = node.server.log().count("configuration applied")
         node.server.reload()
         self.wait(lambda: node.server.log().count("configuration applied") > applied, "the node has reloaded its file")
+
+
+class ShapedManagedRing(ShapedRing, ManagedRing):
+    """What ShapedRing() returns if the nodes start their own servers."""

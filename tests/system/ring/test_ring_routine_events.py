@@ -201,7 +201,7 @@ def test_a_majority_of_intact_hosts_serves_and_loses_nothing(shared, shape, is_h
         ring.wait_stored(application.values)
 
 
-@on_shapes(**NO_SERVER)
+@on_shapes(**NO_SERVER, two_sites="if a remote node ends its doubt first, the others keep theirs until an operator decides")
 def test_a_ring_whose_servers_all_restart_without_keys_becomes_healthy(tmp_path, shape):
     with ShapedRing(tmp_path, shape) as ring:
         leader = ring.start_all().leader()

@@ -117,7 +117,8 @@ def test_a_server_that_loses_keys_breaks_locks_and_limits(redis_server):
         # A release that has run may not be recorded yet, so that lock's history is incomplete while the clients run.
         assert violations_of([call for call in workload.calls[:] if call.key != "released lock"]) == []
         wait_for(lambda: is_noticed_after_losing("abandoned lock", "granted again"), PATIENCE_SECONDS, "a lock is granted twice")
-        wait_for(lambda: is_noticed_after_losing("hits", "limit exceeded"), PATIENCE_SECONDS, "the limit is exceeded")
+        wait_for(lambda: is_noticed_after_losing("{window}hits", "limit exceeded"), PATIENCE_SECONDS,
+                 "the limit is exceeded")
 
 
 @pytest.mark.parametrize("is_durable", [False, True])
