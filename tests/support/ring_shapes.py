@@ -41,7 +41,7 @@ class Shape(NamedTuple):
     def marks(self, **left_out: str) -> list:
         """Each keyword is a store or a layout, and its value is the reason for skipping it."""
         assert set(left_out) <= {*STORES, *LAYOUTS} and all(left_out.values()), left_out
-        skips = [pytest.mark.skip(reason="not for the shape %s: %s" % (name, left_out[name])) for name in self if name in left_out]
+        skips = [pytest.mark.skip(reason="not for %s: %s" % (name, left_out[name])) for name in self if name in left_out]
         return skips or ([] if self in USUAL_SHAPES else [pytest.mark.slow])
 
 

@@ -156,7 +156,8 @@ def test_the_ring_forbids_two_replicas_on_one_host(file):
 @pytest.mark.parametrize("file", RINGS)
 def test_the_ring_has_the_settings_of_ring_init_and_passes_a_strict_check(tmp_path, file):
     def settings(text: str, without: set) -> dict:
-        return {name: name in HOST_SETTINGS or value for name, value in yaml.safe_load(text)["ring"].items() if name not in without}
+        return {name: name in HOST_SETTINGS or value for name, value in yaml.safe_load(text)["ring"].items()
+                if name not in without}
 
     text = manifest(file)["ConfigMap", "kvferry-ring"]["data"]["kvferry.yml"]
     init_ring(tmp_path / "ring", "--passwords", "--store", RINGS[file], "10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1")

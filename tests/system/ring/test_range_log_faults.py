@@ -12,8 +12,6 @@ import os
 import random
 import time
 
-import pytest
-
 from support import namespaces
 from support.converging_ring import name_of
 from support.faulty_ring import PARTITIONS, FaultyRing, frozen, killed, store_emptied, store_frozen

@@ -82,7 +82,8 @@ def test_with_one_node_away_and_a_second_restarted_the_cache_starts_cold(tmp_pat
         assert len(ring.logged("so the ring starts empty")) == 1
 
 
-@pytest.mark.parametrize("store, absence", [("memory", stopped), ("memory", frozen), pytest.param("memcached", frozen, marks=SLOW),
+@pytest.mark.parametrize("store, absence", [("memory", stopped), ("memory", frozen),
+                                            pytest.param("memcached", frozen, marks=SLOW),
                                             pytest.param("memcached", stopped, marks=SLOW)])
 def test_a_majority_of_empty_caches_starts_cold_and_serves_everything(tmp_path, store, absence):
     """A frozen node returns with the old keys, and with the ring's id, which the others have lost."""
