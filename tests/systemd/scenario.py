@@ -182,7 +182,12 @@ def check_the_managed_store():
         wait_for(lambda: LOG.read_text().count("started the server") > starts, "another server has started")
         assert server() != before
         count_after(f"kill of the managed {name}", keys)
+
+    CONFIG.write_text(CONFIG.read_text().replace(str(data), "/var/tmp/data"))
+    call("systemctl", "restart", "kvferry")
+    wait_for(lambda: "systemd deletes '/var/tmp/data' at every stop" in LOG.read_text(), "the log warns of the private folder")
     stop()
+    CONFIG.with_name("seeds").unlink()  # It would keep a purge from removing the directory.
 
 
 def check_units_of_other_types():

@@ -40,6 +40,11 @@ void warn_of_private_tmp(const config::Model& model, std::vector<std::string>& w
   for (const config::PoolConfig& pool : model.pools) {
     paths.push_back(pool.durable.path);
     paths.push_back(pool.options.delete_log.directory);
+    // A managed server has its socket in the directory of its data.
+    if (const auto& servers = pool.options.servers;
+        pool.is_ring() && !servers.empty() && servers.front().is_unix) {
+      paths.push_back(servers.front().host.substr(0, servers.front().host.rfind('/')));
+    }
   }
   for (const std::string& path : paths) {
     if (!path.empty() && is_in_private_tmp(path)) {
