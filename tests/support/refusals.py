@@ -209,7 +209,8 @@ def write_refusals(protocol: str, refusals_by_way: dict):
     rows = collections.defaultdict(list)
     every_way = [way.title for way in WAYS.values() if protocol in way.protocols]
     for (name, form), titles in sorted(ways_of.items()):
-        rows["all" if titles == every_way else ", ".join(titles), form].append("`%s`" % name.replace("|", " "))
+        rows["all" if titles == every_way else ", ".join(dict.fromkeys(titles)), form].append(
+            "`%s`" % name.replace("|", " "))
     lines = ["| %s | %s | `%s` |\n" % (ways, " ".join(names), form) for (ways, form), names in sorted(rows.items())]
     table = "| Where | Commands | Error |\n|---|---|---|\n" + "".join(lines)
     DOCUMENT.write_text(_section(protocol).sub(lambda _: table, DOCUMENT.read_text()))

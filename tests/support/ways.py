@@ -14,6 +14,7 @@ from pathlib import Path
 from support import redis_programs
 from support.certificates import Authority
 from support.kvferry import SANITIZER_REPORTS, program
+from support.managed_ring import kill_servers_in, server_program
 from support.ports import free_port
 from support.process import IS_SANITIZED, Process, wait_for
 from support.redis import RedisWire
@@ -41,6 +42,7 @@ WAYS = {way.name: way for way in (
     Way("redis_pool", "Redis pool", (REDIS,), is_proxy=True, has_only_strings=False),
     Way("memcached_pool", "memcached pool", (MEMCACHED,), is_proxy=True),
     Way("redis_ring", "Redis ring", (REDIS,), store="redis", has_only_strings=False),
+    Way("managed_ring", "Redis ring", (REDIS,), store="managed", has_only_strings=False),
     Way("memory_ring", "memory ring", (REDIS,), store="memory"),
     Way("memcached_ring", "memcached ring", (MEMCACHED,), store="memcached"),
 )}
@@ -199,6 +201,11 @@ class Running:
         self.password = (self.folder / "ring/app.pw").read_text().strip() if self.setup.has_password else ""
         self.ca = str(self.folder / "ring/ca.crt") if self.setup.has_tls else ""
         for host in hosts:
+            if store == "managed":
+                file = self.folder / "ring" / host / "kvferry.yml"
+                setting = "  managed_program: %s\n" % server_program("reference")
+                file.write_text(file.read_text().replace("  managed:", setting + "  managed:"))
+                self._ends.callback(kill_servers_in, file.with_name("data"))
             self._start_node("-c", f"ring/{host}/kvferry.yml", host=host)
         for host in hosts:
             status = ("ring", "status", host + ":22222")
