@@ -29,7 +29,11 @@ bool has_never_been_member(const Hello& hello) {
 }  // namespace
 
 base::Result<void> Changes::request(const Change& change) {
-  if (context_.list().exists() && !is_applied(context_.list(), change)) {
+  if (context_.list().exists()) {
+    if (is_applied(context_.list(), change)) {
+      requests_.erase(id_of(change.entry));
+      return {};
+    }
     if (const std::string cause = obstacle_of_ring(change); !cause.empty()) {
       return base::Error(base::ErrorCode::InvalidInput, cause);
     }
