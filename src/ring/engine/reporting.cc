@@ -379,6 +379,8 @@ Routing routing_of(const Node& node) {
       .needs_short_keys = node.context.peers.lacks_flush_protocol(),
       .is_outvoted = has_outvoted_settings(node.context),
       .releases = releases_of(node.context),
+      .owned = node.context.layout().owned(),
+      .has_several_ranges = node.context.layout().ranges().size() > 1,
       .histories_given_up = node.context.members.histories_given_up(),
       .clock_correction_ms =
           node.context.clock.correction_ms() / kCorrectionStepMs * kCorrectionStepMs,

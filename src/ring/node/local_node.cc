@@ -231,7 +231,7 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                                   .has_messages = convergence_ != nullptr},
                plan->tls.listener) {
   if (plan->convergence != nullptr) {
-    store_.guard_scripts(context.calls, plan->convergence->scripts());
+    store_.guard_scripts(context.calls, plan->convergence->scripts(), plan->config.ring.hash_tag);
   }
   follow(std::move(plan));
 }

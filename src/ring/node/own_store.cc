@@ -54,8 +54,9 @@ OwnStoreTarget::OwnStoreTarget(const OwnStore& store)
 
 OwnStoreTarget::~OwnStoreTarget() = default;
 
-void OwnStoreTarget::guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog) {
-  script_guard_ = std::make_unique<convergence::ScriptGuard>(calls, catalog, *this);
+void OwnStoreTarget::guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog,
+                                   std::string_view hash_tag) {
+  script_guard_ = std::make_unique<convergence::ScriptGuard>(calls, catalog, *this, hash_tag);
 }
 
 /// A call can be intercepted only once. If a route has done so already, that route receives the

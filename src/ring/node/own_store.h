@@ -46,8 +46,9 @@ class OwnStoreTarget final : public call::Target, public call::ReplySink {
   explicit OwnStoreTarget(const OwnStore& store);
   ~OwnStoreTarget() override;
 
-  /// Passes all scripts through a ScriptGuard. The arguments must outlive the requests.
-  void guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog);
+  /// Passes all scripts through a ScriptGuard. The references must outlive the requests.
+  void guard_scripts(call::CallPool& calls, convergence::ScriptCatalog& catalog,
+                     std::string_view hash_tag);
 
   /// Applies to future requests. The new store must use the same protocol as the old one.
   void set_store(const OwnStore& store) noexcept {

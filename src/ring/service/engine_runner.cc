@@ -110,6 +110,7 @@ void EngineRunner::on_routing(const Routing& routing) {
   ScriptCatalog& catalog = hub_.scripts();
   catalog.has_earlier_member = routing.releases == Routing::Releases::SomeEarlier;
   catalog.needs_short_keys = routing.needs_short_keys;
+  catalog.has_several_ranges = routing.has_several_ranges;
   catalog.is_converting = routing.phase == Phase::Waiting || routing.phase == Phase::Switched;
   catalog.is_active = !routing.log_datacenter.empty();
   if (catalog.histories_given_up != routing.histories_given_up) {

@@ -53,6 +53,9 @@ class WorkerService {
   /// Turns convergence on in `coordinator`, which receives all requests from now on. The caller
   /// keeps the returned path as long as the coordinator, and uses neither after the service's end.
   std::unique_ptr<EnginePath> attach(ring::Coordinator& coordinator);
+  bool owns_key(std::string_view key) const {
+    return routing_.owned.contains(coordinator_->ring().place_of(key));
+  }
   ClientSessions& sessions() noexcept { return sessions_; }
   ReplicaGuard& guard() noexcept { return guard_; }
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }

@@ -96,6 +96,8 @@ class RedisHost {
   virtual void on_output_limit(std::string_view /*client*/, std::size_t /*unread_bytes*/) {}
   /// Writes a warning about a request of `client` to the log.
   virtual void warn(std::string_view /*client*/, std::string_view /*message*/) {}
+  /// Returns whether this ring node holds one of the replicas of `key`.
+  virtual bool owns_key(std::string_view /*key*/) { return true; }
   /// Returns the slot of `key` in a Redis Cluster.
   virtual std::uint16_t key_slot(std::string_view key) = 0;
   /// Makes `own` available to scripts until this is called with null.

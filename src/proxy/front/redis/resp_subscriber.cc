@@ -8,6 +8,7 @@
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
+#include "proxy/front/redis/redis_host.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/session.h"
 
@@ -24,9 +25,27 @@ constexpr std::array<std::string_view, call::kChannelKinds> kJoined = {"subscrib
 constexpr std::array<std::string_view, call::kChannelKinds> kLeft = {"unsubscribe", "punsubscribe",
                                                                      "sunsubscribe"};
 
+constexpr std::string_view kNotificationPrefix = "__key";
+
 /// Returns the prefix that all channels matched by `name` share.
 std::string_view beginning_of(ChannelKind kind, std::string_view name) {
   return kind == ChannelKind::Pattern ? name.substr(0, name.find_first_of("*?[\\")) : name;
+}
+
+/// Whether `message` is a keyspace notification about a key that this ring node does not own. Such
+/// a key only moves between nodes, although its store reports it as written or deleted.
+bool is_about_foreign_key(call::MessageText& message, RedisHost* host) {
+  resp::ReplyCursor cursor(message.in(resp::Version::Two));
+  std::int64_t count = 0;
+  std::string_view channel;
+  std::string_view payload;
+  cursor.array(count);
+  for (std::string_view word; cursor.text(word);) {
+    channel = std::exchange(payload, word);
+  }
+  const bool names_key = channel.starts_with("__keyspace@");
+  return (names_key || channel.starts_with("__keyevent@")) && host != nullptr &&
+         !host->owns_key(names_key ? channel.substr(channel.find(':') + 1) : payload);
 }
 
 }  // namespace
@@ -39,7 +58,9 @@ class RespSubscriber::Ear final : public call::Subscriber {
         client_(owner.client_),
         owner_(owner),
         hub_(&hub),
-        version_(owner.version_) {}
+        version_(owner.version_),
+        is_at_ring_store_(client_.options().store_db_base &&
+                          &hub == client_.target().hub(kNotificationPrefix)) {}
   ~Ear() override {
     if (hub_ != nullptr) {
       hub_->forget(*this);
@@ -59,6 +80,9 @@ class RespSubscriber::Ear final : public call::Subscriber {
   // call::Subscriber
   void on_message(call::MessageText& message) override {
     if (session_.phase_ != Session::Phase::Open || is_over_) [[unlikely]] {
+      return;
+    }
+    if (is_at_ring_store_ && is_about_foreign_key(message, client_.worker().redis_host)) {
       return;
     }
     const std::size_t unread_bytes = session_.replies_.push(message.in(version_));
@@ -85,6 +109,7 @@ class RespSubscriber::Ear final : public call::Subscriber {
   RespSubscriber& owner_;
   SubscriptionHub* hub_;
   resp::Version version_;
+  bool is_at_ring_store_;
   bool is_over_ = false;  // The client has exceeded its output limit, and will be closed.
 };
 
@@ -107,7 +132,8 @@ class RespSubscriber::NotificationEar final : public call::Subscriber {
  private:
   void on_message(call::MessageText& message) override {
     std::vector<std::string_view> words;
-    if (!resp::split_words(message.in(resp::Version::Two), words) || words.size() != 4) {
+    if (!resp::split_words(message.in(resp::Version::Two), words) || words.size() != 4 ||
+        is_about_foreign_key(message, owner_.client_.worker().redis_host)) {
       return;
     }
     for (const auto& ear : owner_.ears_) {
@@ -222,10 +248,10 @@ bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& targ
 
 SubscriptionHub* RespSubscriber::notification_hub_of(std::string_view pattern,
                                                      call::Target& target) {
-  constexpr std::string_view kPrefix = "__key";
   const std::string_view prefix = beginning_of(ChannelKind::Pattern, pattern);
-  return kPrefix.starts_with(prefix) && target.hub(prefix) != target.hub(kPrefix)
-             ? target.hub(kPrefix)
+  return kNotificationPrefix.starts_with(prefix) &&
+                 target.hub(prefix) != target.hub(kNotificationPrefix)
+             ? target.hub(kNotificationPrefix)
              : nullptr;
 }
 

@@ -53,6 +53,8 @@ struct Routing {
   /// The sum of the ids of all nodes that have not left. A worker learns its ring
   /// separately, and `incomplete` says nothing about a ring with other members.
   std::uint64_t members_sum = 0;
+  PlaceSet owned{};  // The store may also hold other keys, while they move to or from this node.
+  bool has_several_ranges = false;
   /// As Members::histories_given_up(). The function libraries are given up with the keys.
   std::uint32_t histories_given_up = 0;
   std::int64_t clock_correction_ms = 0;           // To add to the wall clock for expiry times.

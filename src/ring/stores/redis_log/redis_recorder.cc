@@ -80,7 +80,7 @@ void append_script_call(std::string& out, std::array<std::string_view, 2> head, 
   const Decimal database(terms.database);
   std::string rest = std::string(terms.field).append(terms.prefix);
   rest.resize(kPendingFieldBytes + kPendingPrefixBytes);
-  rest.append(database.text()).append(" ").append(terms.tags);
+  rest.append(database.text()).append(terms.may_list_keys ? "* " : " ").append(terms.tags);
   const std::array<std::string_view, 2> tail = {
       terms.mode == "logged" && terms.tags.empty() ? "free" : terms.mode, rest};
   const std::size_t tail_size = terms.mode.empty() ? 0 : tail.size();
@@ -111,6 +111,9 @@ void WrappedScript::append_compile_check(std::string& out) const {
   append_command(out, {"EVAL", loader_lua(), "0", "return 1",
                        std::string_view(body).substr(shebang_in(body).size())});
 }
+
+RedisRecorder::RedisRecorder(ScriptCatalog& catalog, std::string_view hash_tag)
+    : catalog_(catalog), range_tags_(tags_for(hash_tag)) {}
 
 RedisRecorder::RedisRecorder(const NodeStoreOptions& options, const backend::PoolOptions& pool)
     : catalog_(options.scripts != nullptr ? *options.scripts : own_catalog_),
@@ -228,8 +231,10 @@ WrappedScriptPtr RedisRecorder::append_unlogged(std::string& out, const redis::C
     return nullptr;
   }
   ++script->calls;
-  ScriptTerms terms{.mode = "unordered", .database = database};
+  ScriptTerms terms{
+      .mode = "unordered", .database = database, .tags = tags(catalog_.has_several_ranges)};
   if (wrapper == Wrapper::Recorder) {
+    terms.may_list_keys = terms.tags.empty();
     terms.tags = kDeclaredKeysOnly;
   } else if (script->is_read_only) {
     terms.mode = "read";

@@ -62,6 +62,8 @@ struct ScriptTerms {
   /// The delimiters of each hash tag that an undeclared key must share with a declared one, or
   /// kDeclaredKeysOnly. If it is empty, the script may use any key.
   std::string_view tags{};
+  /// The server has all keys of the ring, so the script may list them although it has `tags`.
+  bool may_list_keys = false;
   std::string_view field{};   // In `kvf:pending`; kPendingFieldBytes or none.
   std::string_view prefix{};  // Of that field's value; kPendingPrefixBytes or none.
 };
@@ -116,7 +118,7 @@ class RedisRecorder {
  public:
   RedisRecorder(const NodeStoreOptions& options, const backend::PoolOptions& pool);
   /// This recorder serves only Wrapper::Guard. `catalog` must outlive it.
-  explicit RedisRecorder(ScriptCatalog& catalog) : catalog_(catalog) {}
+  RedisRecorder(ScriptCatalog& catalog, std::string_view hash_tag);
 
   ScriptCatalog& catalog() const noexcept { return catalog_; }
   /// `subject` is the body, digest or function name in a call. Returns null if it is unknown.

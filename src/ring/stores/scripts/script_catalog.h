@@ -145,6 +145,7 @@ class ScriptCatalog {
   std::atomic<bool> holds_strings{false};       // The store is an embedded or a durable one.
   std::atomic<bool> has_earlier_member{false};  // See Routing::Releases.
   std::atomic<bool> needs_short_keys{false};    // As in Routing.
+  std::atomic<bool> has_several_ranges{false};  // The same.
   LibrarySet libraries;
   std::vector<ScriptInstaller*> servers;  // Each adds and removes itself.
 

@@ -23,8 +23,9 @@ namespace kvferry::convergence {
 class ScriptGuard {
  public:
   /// `own_store` receives the guard's own requests. It always leads to the node's present store.
-  ScriptGuard(call::CallPool& calls, ScriptCatalog& catalog, call::Target& own_store)
-      : calls_(calls), own_store_(own_store), recorder_(catalog) {}
+  ScriptGuard(call::CallPool& calls, ScriptCatalog& catalog, call::Target& own_store,
+              std::string_view hash_tag)
+      : calls_(calls), own_store_(own_store), recorder_(catalog, hash_tag) {}
 
   /// Sends `request`, or what replaces it, to `store`.
   void send(call::Target& store, call::Call& call, const redis::Request& request);

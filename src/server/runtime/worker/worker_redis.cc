@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "proxy/placement/key_hash.h"
+#include "server/runtime/worker/worker_node.h"
 #include "store/durable/reports.h"
 
 namespace kvferry::runtime {
@@ -99,6 +100,11 @@ void WorkerRedis::on_output_limit(std::string_view client, std::size_t unread_by
 
 void WorkerRedis::warn(std::string_view client, std::string_view message) {
   management_.log().write(base::LogLevel::Warning, "front", message, {{"client", client}});
+}
+
+bool WorkerRedis::owns_key(std::string_view key) {
+  const convergence::WorkerService* const service = node_.convergence_service();
+  return service == nullptr || service->owns_key(key);
 }
 
 std::uint16_t WorkerRedis::key_slot(std::string_view key) {

@@ -19,12 +19,14 @@
 
 namespace kvferry::runtime {
 
+class WorkerNode;
+
 class WorkerRedis final : public front::RedisHost {
  public:
   /// The arguments must outlive this object.
   WorkerRedis(RedisManagement& management, const WorkerPools<pool::RedisPool>& pools,
-              const WorkerDurable& durable) noexcept
-      : management_(management), pools_(pools), durable_(durable) {}
+              const WorkerDurable& durable, const WorkerNode& node) noexcept
+      : management_(management), pools_(pools), durable_(durable), node_(node) {}
 
   void info(const front::RespOptions& asker, Args names, std::string& out) override;
   Settings settings(const front::RespOptions& asker) override {
@@ -52,6 +54,7 @@ class WorkerRedis final : public front::RedisHost {
   call::RedisLogins* logins(const front::RespOptions& asker) override;
   void on_output_limit(std::string_view client, std::size_t unread_bytes) override;
   void warn(std::string_view client, std::string_view message) override;
+  bool owns_key(std::string_view key) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }
   /// Returns the OwnAnswer of the session whose request is being passed to the scripts, or null.
@@ -61,6 +64,7 @@ class WorkerRedis final : public front::RedisHost {
   RedisManagement& management_;
   const WorkerPools<pool::RedisPool>& pools_;
   const WorkerDurable& durable_;
+  const WorkerNode& node_;
   base::LogThrottle output_limit_throttle_;
   front::OwnAnswer* own_answer_ = nullptr;
 };

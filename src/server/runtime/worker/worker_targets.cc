@@ -61,8 +61,8 @@ WorkerTargets::WorkerTargets(const Worker::Setup& setup, net::Loop& loop, call::
                .near_stores = *setup.near_stores,
                .log = *setup.log,
                .worker = setup.index}),
-      redis_host_(*setup.redis, redis_pools_, durable_),
-      node_(loop, *setup.log, *setup.host, *setup.clients, setup.index == 0) {}
+      node_(loop, *setup.log, *setup.host, *setup.clients, setup.index == 0),
+      redis_host_(*setup.redis, redis_pools_, durable_, node_) {}
 
 base::Result<void> WorkerTargets::open() {
   auto opened = store_.open_flash(setup_.tries_page_cache);

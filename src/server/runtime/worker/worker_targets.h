@@ -74,8 +74,8 @@ class WorkerTargets {
   WorkerRoutes routes_;
   PoolHandles pool_handles_{pools_, redis_pools_, durable_};
   std::unique_ptr<ScriptWorker> scripts_;
-  WorkerRedis redis_host_;
   WorkerNode node_;
+  WorkerRedis redis_host_;
   base::Micros flush_delay_{0};
   std::uint64_t blocked_requests_ = 0;
 };

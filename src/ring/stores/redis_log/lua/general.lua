@@ -4,24 +4,12 @@
 -- `specs` has the commands that the code names, in lower case: false without keys, true for a read of one key, and 0 for
 -- another read. A write has its first and last key, their distance, its probe, whether its old expiry is needed, and
 -- whether its keys are a guess.
--- luacheck: read globals exact intercept keys mode record run spell terms, globals log written, ignore 211/make_general
+-- luacheck: read globals exact home_of intercept keys mode record run spell tags, globals log written, ignore 211/make_general
 
 local guessed
 local function make_general()
   local specs, declared, homes, message_bytes = {K_SPECS}, {}, {}, 0
-  local tags = terms:match(' (.*)', K_DATABASE_AT)
   K_INTERCEPT()
-
-  local function home_of(key)
-    local home = #tags == 1 and key or ''
-    for i = 1, #tags - 1, 2 do
-      local open = key:find(tags:sub(i, i), 1, true)
-      local close = open and key:find(tags:sub(i + 1, i + 1), open + 1, true)
-      local part = close and close > open + 1 and key:sub(open + 1, close - 1) or key
-      home = home .. #part .. ':' .. part
-    end
-    return home
-  end
   for _, key in ipairs(keys) do declared[key], homes[home_of(key)] = true, true end
 
   local function keys_of(command, spec, words, ...)

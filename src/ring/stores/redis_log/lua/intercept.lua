@@ -1,5 +1,32 @@
--- `intercept` keeps a script in its database. It returns the reply to a call that must not reach the server.
+-- `intercept` keeps a script in its database, and from taking one server's keys for those of the ring. It returns the reply
+-- to a call that must not reach the server. Keys with the same `home_of` are on the same server.
 -- luacheck: read globals run terms, ignore 211/intercept
+
+local tags = terms:match(' (.*)', K_DATABASE_AT)
+local function home_of(key)
+  local home = #tags == 1 and key or ''
+  for i = 1, #tags - 1, 2 do
+    local open = key:find(tags:sub(i, i), 1, true)
+    local close = open and key:find(tags:sub(i + 1, i + 1), open + 1, true)
+    local part = close and close > open + 1 and key:sub(open + 1, close - 1) or key
+    home = home .. #part .. ':' .. part
+  end
+  return home
+end
+
+local function check_listing(command, words)
+  if terms:find('^%d+%*', K_DATABASE_AT) then return end
+  local pattern = command == 'keys' and words[2] or '*'
+  for i = 3, #words - 1, 2 do
+    if string.lower(tostring(words[i])) == 'match' then pattern = words[i + 1] end
+  end
+  local home = home_of(tostring(pattern))
+  for i = 1, home:find('[*?[\\]') and 0 or #KEYS do
+    if home_of(tostring(KEYS[i])) == home then return end
+  end
+  return {err = 'ERR kvferry: a script sees the keys of one node; send ' .. command:upper() .. ' from the client, or ' ..
+    'use a pattern with the hash tag of a declared key, as in {jobs}:*'}
+end
 
 local barred = {select = true, swapdb = true, flushall = true, flushdb = true, move = true, migrate = true}
 local function intercept(command, ...)
@@ -8,6 +35,9 @@ local function intercept(command, ...)
   if command == 'pubsub' then
     return {err = 'ERR kvferry: a script on a ring cannot count subscribers, because they are ' ..
       'on all nodes; send PUBSUB from the client'}
+  end
+  if tags ~= '' and (command == 'keys' or command == 'scan' or command == 'dbsize' or command == 'randomkey') then
+    return check_listing(command, {...})
   end
   if command == 'select' and tostring((select(2, ...))) == terms:match('^%d+', K_DATABASE_AT) then return {ok = 'OK'} end
   local is_barred = barred[command]
