@@ -72,6 +72,7 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
       .is_self = id == node.context.self(),
       .hint_bytes = node.context.hints.bytes(member.name),
       .refuses_writes = node.context.peers.refuses_writes(id),
+      .tokens = tokens_of(member.entry),
       .is_local = member.entry.datacenter == node.context.roster.own().entry.datacenter,
       .client_ports = node.context.members.client_ports_of(id)};
   const Peer* const peer = node.context.peers.find(id);
@@ -466,6 +467,10 @@ Report report_of(const Node& node) {
   add_setting_notices(node.context, report.notices);
   report.refuses_requests = node.phases.is_undecided() || node.context.members.is_excluded();
   report.replicas = replicas_of(node);
+  if (const ring::RingOptions& options = node.context.layout().ring().options();
+      options.distribution == ring::Distribution::Vnode) {
+    report.token_max = ring::largest_place(options.hash);
+  }
   report.protocol = node.directory.is_on() ? kLogProtocol : 1;
   report.ranges = report_ranges(node.context, node.directory, node.logs);
   return report;

@@ -16,6 +16,12 @@ Notice notice_of(Kind kind, std::string node, std::string address, std::string_v
   return {kind, std::move(node), std::move(address), fmt::format("{} {}", subject, text)};
 }
 
+Notice notice_of(Kind kind, const RosterEntry& entry, std::string address, std::string_view text) {
+  Notice notice = notice_of(kind, name_of(entry), std::move(address), text);
+  notice.tokens = tokens_of(entry);
+  return notice;
+}
+
 /// The node cannot tell whether its store or its seeds are wrong, so the advice that erases nothing
 /// comes first.
 std::string foreign_store_text(std::string_view store) {
@@ -73,7 +79,7 @@ std::string Notices::advise_outsider() const {
 
 std::optional<Notice> Notices::about_self() const {
   const auto own = [this](Kind kind, std::string_view text) {
-    return notice_of(kind, name_of(context_.own), context_.own_address, text);
+    return notice_of(kind, context_.own, context_.own_address, text);
   };
   const ListedMember* const listed = context_.list().find(context_.self);
   if (traces_.is_outvoted() && context_.role == Role::Foreign) {
@@ -159,7 +165,7 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
 
 std::optional<Notice> Notices::about(const Hello& caller) const {
   const auto there = [&](Kind kind, std::string_view text) {
-    return notice_of(kind, name_of(caller.entry), caller.address, text);
+    return notice_of(kind, caller.entry, caller.address, text);
   };
   if (traces_.refuses(caller) && caller.role != Role::Replaced) {
     return there(Kind::ForeignStore, traces_.describe_dispute(false));
@@ -210,7 +216,7 @@ void Notices::add_proposals(std::vector<Notice>& notices) const {
         continue;
       }
       notices.push_back(notice_of(
-          Kind::Proposed, name, change.address,
+          Kind::Proposed, change.entry, change.address,
           cause.empty() ? "is about to become a member"
                         : "is proposed as a member and counts in no quorum, because " + cause));
     }

@@ -24,6 +24,14 @@ std::string name_of(const RosterEntry& entry) {
          std::to_string(static_cast<std::uint32_t>(entry.tokens.front()));
 }
 
+std::string tokens_of(const RosterEntry& entry) {
+  std::string text;
+  for (const std::uint64_t token : entry.tokens) {
+    text.append(text.empty() ? "" : ",").append(std::to_string(static_cast<std::uint32_t>(token)));
+  }
+  return text;
+}
+
 const ListedMember* MemberList::find(NodeId id) const {
   const auto member = std::ranges::lower_bound(members, id, {}, &ListedMember::id);
   return member == members.end() || member->id != id ? nullptr : &*member;

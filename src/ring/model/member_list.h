@@ -45,6 +45,8 @@ struct RosterEntry {
 NodeId id_of(const RosterEntry& entry);
 /// "datacenter/rack/first token".
 std::string name_of(const RosterEntry& entry);
+/// Returns all its tokens, separated by commas as in a seed.
+std::string tokens_of(const RosterEntry& entry);
 
 struct ListedMember {
   NodeId id = 0;

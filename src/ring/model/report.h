@@ -120,6 +120,7 @@ struct MemberReport {
   std::uint64_t records = 0;
   std::uint64_t hint_bytes = 0;  // That the reporting node keeps for it.
   bool refuses_writes = false;   // Its store is full or read-only.
+  std::string tokens{};          // As in a seed. It is empty in the report of an earlier release.
 
   // The report's JSON omits the following.
   bool is_local = false;  // It is in the datacenter of the reporting node.
@@ -176,7 +177,8 @@ struct Notice {
   Kind kind = Kind::Stranger;
   std::string node{};  // The name that the host has, or should have.
   std::string address{};
-  std::string text{};  // A sentence with the host, the problem and the way out.
+  std::string text{};    // A sentence with the host, the problem and the way out.
+  std::string tokens{};  // As in MemberReport. It is always set with Proposed.
 };
 
 inline constexpr std::array<std::string_view, 11> kNoticeNames = {
@@ -232,6 +234,8 @@ struct Report {
   StoreFigures store{};
   OrderingReport ordering{};
   ForceReport force{};
+  /// The largest token that a key can have; 0 if the ring has slices, or runs an earlier release.
+  std::uint32_t token_max = 0;
 
   // The report's JSON omits the following.
   bool refuses_requests = false;               // As in Routing.

@@ -111,6 +111,7 @@ void visit_fields(Visitor& visit, MemberReport& member) {
   visit("records", member.records);
   visit("hint_bytes", member.hint_bytes);
   visit.if_present("refuses_writes", member.refuses_writes);
+  visit.if_present("tokens", member.tokens);
 }
 
 template <typename Visitor>
@@ -146,6 +147,7 @@ void visit_fields(Visitor& visit, convergence::Notice& notice) {
   visit("node", notice.node);
   visit("address", notice.address);
   visit("text", notice.text);
+  visit.if_present("tokens", notice.tokens);
 }
 
 template <typename Visitor>
@@ -182,6 +184,7 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("notices", report.notices);
   visit.if_present("block_passes", report.is_block_passing);
   visit.if_present("force", report.force);
+  visit.if_present("token_max", report.token_max);
 }
 
 /// Writes the members of the JSON object that is open in `out`.

@@ -7,6 +7,7 @@
 #include "proxy/placement/hash_bytewise.h"
 #include "proxy/placement/hash_crc.h"
 #include "proxy/placement/hash_md5.h"
+#include "proxy/placement/key_hash.h"
 #include "proxy/placement/little_endian.h"
 
 namespace kvferry::ring {
@@ -98,6 +99,8 @@ std::uint32_t hash_for_tokens(KeyHash hash, std::string_view key) noexcept {
       return placement::hash_murmur3(key);
     case KeyHash::Murmur3X64:
       return static_cast<std::uint32_t>(hash_murmur3_x64(key));
+    case KeyHash::ClusterSlot:
+      return placement::crc16_xmodem(key) % placement::kSlotCount * place_step(hash);
   }
   return 0;
 }

@@ -29,6 +29,7 @@ enum class KeyHash : std::uint8_t {
   Jenkins,
   Murmur3,
   Murmur3X64,
+  ClusterSlot,  // The key's slot in a Redis Cluster, times place_step(). Dynomite lacks it.
 };
 
 /// Returns the position of `key` in the token space.
@@ -45,6 +46,11 @@ constexpr bool is_wide(KeyHash hash) noexcept {
 /// Returns the largest position that hash_for_tokens() can produce.
 constexpr std::uint32_t largest_place(KeyHash hash) noexcept {
   return hash == KeyHash::Crc32 ? 0x7fffU : 0xffffffffU;
+}
+
+/// Returns the distance between two neighbouring positions of hash_for_tokens().
+constexpr std::uint32_t place_step(KeyHash hash) noexcept {
+  return hash == KeyHash::ClusterSlot ? 1U << 18U : 1U;
 }
 
 }  // namespace kvferry::ring

@@ -114,7 +114,8 @@ def test_nothing_is_overwritten():
 @pytest.mark.parametrize("options", [[], ["--store", "redis:7000", "--home", "/opt/ring/"], ["--store", "memory"]])
 def test_a_change_renews_the_seeds_and_certificates_and_keeps_the_rest(options):
     init("--tls", "--passwords", *options, *HOSTS)
-    assert init("--from", "ring", "--out", "next", "10.0.0.9:a:dc1").stderr == ""
+    warning, = init("--from", "ring", "--out", "next", "10.0.0.9:a:dc1").stderr.splitlines()
+    assert "divides the keys" in warning
     old, new = contents("ring"), contents("next")
     assert {Path(name).name for name in old if old[name] != new[name]} == {"seeds", "node.crt", "node.key"}
     assert new["10.0.0.9/seeds"] == old["10.0.1.2/seeds"] + "10.0.0.9:8101:a:dc1:2147483648\n"

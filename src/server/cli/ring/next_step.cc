@@ -123,7 +123,7 @@ class StepFinder {
           "correct " + notice->node + " as the line 'blocked:' says, and then run this on " + host,
           {"systemctl restart kvferry"}};
     }
-    const std::string seed = seed_of(notice->node, notice->address);
+    const std::string seed = seed_of(notice->node, notice->address, notice->tokens);
     if (report_.condition == Condition::Proposed) {
       return NextStep{"if this node's file and seeds are right, run this on a member",
                       {"kvferry ring add " + shell_word(seed)}};
@@ -230,7 +230,7 @@ class StepFinder {
     for (const Notice& notice : report_.notices) {
       if (notice.kind == Notice::Kind::Proposed && std::ranges::count(down, notice.node) != 0) {
         return NextStep{fmt::format("let {} replace {}", host_in(notice.address), notice.node),
-                        {command("add", seed_of(notice.node, notice.address))}};
+                        {command("add", seed_of(notice.node, notice.address, notice.tokens))}};
       }
     }
     // If the member shares its rack, a removal would give its keys to nodes that may lack the room.

@@ -12,8 +12,8 @@ namespace {
 using FittingNodes = std::map<std::string, std::string>;
 
 void add_if_meant(std::string_view given, const std::string& name, const std::string& address,
-                  FittingNodes& found) {
-  const std::string seed = seed_of(name, address);
+                  std::string_view tokens, FittingNodes& found) {
+  const std::string seed = seed_of(name, address, tokens);
   const std::string place =
       seed.substr(address.size(), seed.rfind(':') - address.size());  // :RACK:DATACENTER
   const std::string host(host_in(address));
@@ -50,7 +50,7 @@ FittingNodes find_members(std::string_view given, const convergence::Report& rep
   FittingNodes found;
   for (const convergence::MemberReport& member : report.members) {
     if (member.condition != convergence::Condition::Left) {
-      add_if_meant(given, member.name, member.address, found);
+      add_if_meant(given, member.name, member.address, member.tokens, found);
     }
   }
   return found;
@@ -62,11 +62,11 @@ std::string_view host_in(std::string_view address) {
   return address.substr(0, address.rfind(':'));
 }
 
-std::string seed_of(std::string_view name, std::string_view address) {
+std::string seed_of(std::string_view name, std::string_view address, std::string_view tokens) {
   const std::string_view datacenter = base::take_until(name, "/");
   const std::size_t token = name.rfind('/');
   return fmt::format("{}:{}:{}:{}", address, name.substr(0, token), datacenter,
-                     name.substr(token + 1));
+                     tokens.empty() ? name.substr(token + 1) : tokens);
 }
 
 base::Result<std::string> find_added_node(std::string_view given,
@@ -75,7 +75,7 @@ base::Result<std::string> find_added_node(std::string_view given,
   for (const convergence::Notice& notice : report.notices) {
     if (notice.kind == convergence::Notice::Kind::Proposed ||
         notice.kind == convergence::Notice::Kind::Joining) {
-      add_if_meant(given, notice.node, notice.address, found);
+      add_if_meant(given, notice.node, notice.address, notice.tokens, found);
     }
   }
   if (found.empty()) {
@@ -93,7 +93,8 @@ base::Result<std::string> find_moved_node(std::string_view given,
     for (const convergence::MemberReport& member : report.members) {
       if (member.condition == wanted && !member.address.empty()) {
         add_if_meant(given, member.name,
-                     host + member.address.substr(host_in(member.address).size()), found);
+                     host + member.address.substr(host_in(member.address).size()), member.tokens,
+                     found);
       }
     }
     if (!found.empty()) {

@@ -13,8 +13,9 @@ namespace kvferry::cli {
 
 /// `address` is HOST:PORT.
 std::string_view host_in(std::string_view address);
-/// Returns the line in `seeds` of the node DATACENTER/RACK/TOKEN at `address`.
-std::string seed_of(std::string_view name, std::string_view address);
+/// Returns the line in `seeds` of the node DATACENTER/RACK/TOKEN at `address`. A name has only
+/// the first token, so `tokens` replaces that unless it is empty.
+std::string seed_of(std::string_view name, std::string_view address, std::string_view tokens = {});
 
 /// Return the operand of `ring add` and of `ring remove` in the form that a node takes. The
 /// error has the code NotFound if no new node fits, which may change once that node has started.

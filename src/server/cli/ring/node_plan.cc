@@ -11,6 +11,7 @@
 #include "core/base/text_file.h"
 #include "ring/gossip/node_config.h"
 #include "ring/gossip/seeds.h"
+#include "server/cli/ring/rack_shares.h"
 
 namespace kvferry::cli {
 namespace {
@@ -25,29 +26,11 @@ bool is_same_rack(const ring::RingNode& left, const ring::RingNode& right) {
   return left.datacenter == right.datacenter && left.rack == right.rack;
 }
 
-ring::Token token_at(std::uint64_t place) {
-  return {.sign = place == 0 ? ring::Token::Sign::Zero : ring::Token::Sign::Plus,
-          .magnitude = static_cast<std::uint32_t>(place)};
-}
-
-/// Returns the middle of the widest range between `ends`, on a circle of `place_count` places.
-std::uint64_t middle_of_widest(std::vector<std::uint64_t> ends, std::uint64_t place_count) {
-  std::ranges::sort(ends);
-  ends.push_back(ends.front() + place_count);
-  std::size_t widest = 1;
-  for (std::size_t at = 2; at < ends.size(); ++at) {
-    if (ends[at] - ends[at - 1] > ends[widest] - ends[widest - 1]) {
-      widest = at;
-    }
-  }
-  return (ends[widest - 1] + ends[widest]) / 2 % place_count;
-}
-
-/// Gives a token to each node that has none in the rack of `member`. Racks with the same history
-/// get the same tokens, which keeps the number of ranges low.
-void fill_rack(const ring::RingNode& member, std::vector<ring::RingNode>& nodes,
-               std::uint64_t place_count) {
-  std::vector<std::uint64_t> ends;
+/// Gives tokens to each node that has none in the rack of `member`. Racks with the same history get
+/// the same tokens, which keeps the number of ranges low.
+void fill_rack(const ring::RingNode& member, std::vector<ring::RingNode>& nodes, ring::KeyHash hash,
+               Growth growth) {
+  RackShares shares(hash);
   std::vector<ring::RingNode*> waiting;
   for (ring::RingNode& node : nodes) {
     if (!is_same_rack(node, member)) {
@@ -55,16 +38,19 @@ void fill_rack(const ring::RingNode& member, std::vector<ring::RingNode>& nodes,
     }
     if (node.tokens.empty()) {
       waiting.push_back(&node);
-    }
-    for (const ring::Token& token : node.tokens) {
-      ends.push_back(std::min<std::uint64_t>(token.magnitude, place_count - 1));
+    } else {
+      shares.add_owner(node.tokens);
     }
   }
-  const bool is_new = ends.empty();
+  std::vector<RackShares::Tokens> tokens;
+  if (shares.is_empty()) {
+    tokens = shares.divide_equally(waiting.size());
+  } else {
+    tokens = growth == Growth::OneToken ? shares.halve_widest(waiting.size())
+                                        : shares.take_evenly(waiting.size());
+  }
   for (std::size_t at = 0; at < waiting.size(); ++at) {
-    ends.push_back(is_new ? at * place_count / waiting.size()
-                          : middle_of_widest(ends, place_count));
-    waiting[at]->tokens = {token_at(ends.back())};
+    waiting[at]->tokens = std::move(tokens[at]);
   }
 }
 
@@ -119,7 +105,7 @@ std::string seed_line(const ring::RingNode& node) {
 base::Result<std::vector<ring::RingNode>> plan_nodes(std::vector<ring::RingNode> nodes,
                                                      std::span<const std::string> removed,
                                                      std::span<const std::string> added,
-                                                     ring::KeyHash hash) {
+                                                     ring::KeyHash hash, Growth growth) {
   std::vector<ring::RingNode> vacant;
   for (const std::string& name : removed) {
     const auto is_named = [&](const ring::RingNode& node) {
@@ -155,7 +141,7 @@ base::Result<std::vector<ring::RingNode>> plan_nodes(std::vector<ring::RingNode>
   }
   for (const ring::RingNode& node : nodes) {
     if (node.tokens.empty()) {
-      fill_rack(node, nodes, std::uint64_t{ring::largest_place(hash)} + 1);
+      fill_rack(node, nodes, hash, growth);
     }
   }
   return nodes;

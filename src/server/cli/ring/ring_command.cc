@@ -245,7 +245,9 @@ int run_ring(const RingCommandOptions& options, std::FILE* out, std::FILE* err) 
     fmt::print(out, "\nnote: {}\n", point);
   }
   if (!options.added.empty() || !options.removed.empty()) {
-    auto nodes = plan_nodes(survey.nodes, options.removed, options.added, survey.options.hash);
+    auto nodes = plan_nodes(
+        survey.nodes, options.removed, options.added, survey.options.hash,
+        files.nodes.front().node.convergence.is_on ? Growth::EvenShares : Growth::OneToken);
     if (!nodes) {
       return fail(err, base::printable(nodes.error().text()));
     }

@@ -16,6 +16,7 @@
 #include "core/base/printable.h"
 #include "ring/gossip/node_config.h"
 #include "ring/node/convergence_json.h"
+#include "server/cli/ring/change_preview.h"
 #include "server/cli/ring/console_client.h"
 #include "server/cli/ring/job_tracker.h"
 #include "server/cli/ring/next_step.h"
@@ -189,6 +190,8 @@ class NodeSession {
         return check_force(before.force);
       }
     }
+    fmt::print("{}", change_preview_text(command, before));
+    static_cast<void>(std::fflush(stdout));
     const bool is_member = before.condition < convergence::Condition::Leaving;
     const bool only_follows = command.kind == OperatorCommand::Kind::Join && is_member;
     if (const auto sent = only_follows ? base::Result<void>() : client_.send(command); !sent) {

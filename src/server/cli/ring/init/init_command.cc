@@ -17,6 +17,7 @@
 #include "core/base/text.h"
 #include "core/base/text_file.h"
 #include "ring/gossip/seeds.h"
+#include "server/cli/ring/change_preview.h"
 #include "server/cli/ring/init/new_directory.h"
 #include "server/cli/ring/init/node_file.h"
 #include "server/cli/ring/init/ring_secrets.h"
@@ -206,6 +207,10 @@ class RingInit {
     auto nodes = plan_nodes(setup_.nodes, request_.removed, request_.added, kSetupHash);
     if (!nodes) {
       return nodes.error();
+    }
+    if (!setup_.nodes.empty() && !has_divided_rack(setup_.nodes) && has_divided_rack(*nodes) &&
+        setup_.store != SetupStore::Memcached) {
+      warnings_.emplace_back(kFirstSplitWarning);
     }
     setup_.nodes = std::move(*nodes);
     if (setup_.ordering_datacenter.empty() && !setup_.nodes.empty()) {

@@ -16,7 +16,8 @@ using Texts = std::vector<std::string>;
 /// Returns the seeds of the ring of `first` after a change, or the error.
 std::string changed(const Texts& first, const Texts& removed, const Texts& added,
                     ring::KeyHash hash = ring::KeyHash::Murmur) {
-  const auto nodes = plan_nodes(plan_nodes({}, {}, first, hash).value(), removed, added, hash);
+  const auto nodes =
+      plan_nodes(plan_nodes({}, {}, first, hash).value(), removed, added, hash, Growth::OneToken);
   if (!nodes) {
     return nodes.error().text();
   }
