@@ -46,7 +46,7 @@ bool operator==(const ListenerOptions& left, const ListenerOptions& right) {
   const auto members = [](const ListenerOptions& one) {
     return std::tie(one.endpoint, one.backlog, one.max_clients, one.is_admin, one.protocol,
                     one.reuse_port, one.tag, one.tls, one.store_protocol, one.allow, one.deny,
-                    one.reports_role);
+                    one.reports_role, one.is_cluster_port);
   };
   return members(left) == members(right);
 }

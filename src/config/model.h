@@ -92,7 +92,8 @@ struct ListenerOptions {
   // These Redis commands are added to the pool's lists.
   std::vector<std::string> allow{};
   std::vector<std::string> deny{};
-  bool reports_role = false;  // It is a ring node's `primary_listen`.
+  bool reports_role = false;     // It is a ring node's `primary_listen`.
+  bool is_cluster_port = false;  // It is a ring node's `cluster_listen`.
   Position where;
 
   /// Ignores `where`.

@@ -81,7 +81,8 @@ PoolConfig ring_pool(const RingNodeFile& file) {
   if (is_redis && node.store.is_set()) {
     pool.redis_auth = file.store_password;
   }
-  for (const ring::NodeAddress* const address : {&node.listen, &node.primary_listen}) {
+  for (const ring::NodeAddress* const address :
+       {&node.listen, &node.primary_listen, &node.cluster_listen}) {
     if (address == &node.listen || address->is_set()) {
       pool.listeners.push_back(ListenerOptions{.endpoint = {.host = address->host,
                                                             .port = address->port,
@@ -92,6 +93,7 @@ PoolConfig ring_pool(const RingNodeFile& file) {
                                                .tls = file.tls,
                                                .allow = file.allow,
                                                .reports_role = address == &node.primary_listen,
+                                               .is_cluster_port = address == &node.cluster_listen,
                                                .where = file.where});
     }
   }

@@ -1,4 +1,4 @@
-"""Starts the clients that find a ring's primary through Sentinel's protocol."""
+"""Starts the clients that find a ring's nodes through the protocol of Sentinel or of Redis Cluster."""
 
 import os
 import time
@@ -10,8 +10,8 @@ from support.trial_node import PATIENCE_SECONDS
 REPLAYS = ["jedis", "lettuce", "lettuce-master-replica", "go-redis", "rueidis", "stackexchange", "redis-rs"]
 
 
-def start_writer(name: str, folder, **variables) -> Process:
-    program = clients.program_of(clients.FOLDER / "sentinel" / ("replay.py" if name in REPLAYS else name), folder)
+def start_writer(name: str, folder, kind="sentinel", **variables) -> Process:
+    program = clients.program_of(clients.FOLDER / kind / ("replay.py" if name in REPLAYS else name), folder)
     return Process([*program, name], folder / (name + ".log"), {**os.environ, **variables})
 
 

@@ -26,9 +26,10 @@ using ring::NodeConfig;
 constexpr std::int64_t kPathBytesMax = 4096;
 
 // In the order of ring::KeyHash.
-constexpr std::array<std::string_view, 14> kNodeHashWords = {
-    "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a",  "fnv1_64", "fnv1a_64",
-    "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins", "murmur3", "murmur3_x64_64"};
+constexpr std::array<std::string_view, 15> kNodeHashWords = {
+    "one_at_a_time", "md5",      "crc16",   "crc32",          "crc32a",
+    "fnv1_64",       "fnv1a_64", "fnv1_32", "fnv1a_32",       "hsieh",
+    "murmur",        "jenkins",  "murmur3", "murmur3_x64_64", "cluster_slot"};
 // The first two words are in the order of ring::Distribution, and the rest are aliases.
 constexpr std::array<std::string_view, 6> kNodeDistributionWords = {
     "vnode", "random_slicing", "random-slicing", "ketama", "modula", "random"};
@@ -107,8 +108,8 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "tls",
       .type = ValueType::Mapping,
       .hint = "write tls: {cert: FILE, key: FILE}",
-      .doc = "[TLS for clients](#tls-of-a-listener), at `listen`, `primary_listen` and "
-             "`sentinel_listen`."},
+      .doc = "[TLS for clients](#tls-of-a-listener), at `listen`, `primary_listen`, "
+             "`sentinel_listen` and `cluster_listen`."},
      {[](NodeDraft& draft, const Value& value, Reader& reader) {
         read_tls(value, net::TlsRole::Server, reader, draft.file.tls);
       },
@@ -135,7 +136,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "Client address that Sentinel names in place of `listen`. Only the named node calls "
              "itself a primary there."},
      kAddressField<&NodeConfig::primary_listen>},
-    // complete_sentinel() reads the next three keys, whose defaults depend on other keys.
+    // complete_client_ports() reads the next four keys, whose defaults depend on other keys.
     {{.name = "client_advertise",
       .type = ValueType::Text,
       .doc = "Address at which those clients reach `listen` through NAT: `host` or `host:port`."},
@@ -152,6 +153,16 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .doc = "The same for `primary_listen`."},
      {kNotStored, [](const RingNodeFile& file,
                      const Writer&) { return write_node_address(file.node.primary_advertised); }}},
+    {{.name = "cluster_advertise",
+      .type = ValueType::Text,
+      .doc = "The same for `cluster_listen`."},
+     {kNotStored, [](const RingNodeFile& file,
+                     const Writer&) { return write_node_address(file.node.cluster_advertised); }}},
+    {{.name = "cluster_listen",
+      .type = ValueType::Endpoint,
+      .doc = "Address for [Redis Cluster clients](cluster-reference.md#the-cluster-port). It needs "
+             "`hash: cluster_slot`."},
+     kAddressField<&NodeConfig::cluster_listen>},
     {{.name = "dyn_listen",
       .type = ValueType::Endpoint,
       .doc = "Address for peers. Required if there are any."},

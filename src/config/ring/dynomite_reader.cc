@@ -13,11 +13,11 @@
 #include "config/advice/server_advice.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
+#include "config/ring/client_port_check.h"
 #include "config/ring/convergence_rules.h"
 #include "config/ring/durable_node_keys.h"
 #include "config/ring/managed_node_keys.h"
 #include "config/ring/seed_reader.h"
-#include "config/ring/sentinel_check.h"
 #include "config/syntax/address_text.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/source.h"
@@ -149,12 +149,13 @@ void check_required(NodeDraft& draft, Reader& reader) {
 
 void check_addresses(const NodeDraft& draft, Reader& reader) {
   const NodeConfig& node = draft.file.node;
-  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 5> listeners = {
+  const std::array<std::pair<std::string_view, const ring::NodeAddress*>, 6> listeners = {
       {{"listen", &node.listen},
        {"dyn_listen", &node.peer_listen},
        {"stats_listen", &node.admin_listen},
        {"sentinel_listen", &node.sentinel_listen},
-       {"primary_listen", &node.primary_listen}}};
+       {"primary_listen", &node.primary_listen},
+       {"cluster_listen", &node.cluster_listen}}};
   std::map<std::string, std::string_view> taken;
   for (const auto& [key, address] : listeners) {
     if (!address->is_set()) {
@@ -337,7 +338,7 @@ void check_node(NodeDraft& draft, Reader& reader) {
   check_tokens(draft, reader);
   check_ring(draft, reader);
   check_convergence(draft, reader);
-  complete_sentinel(draft, reader);
+  complete_client_ports(draft, reader);
   if (!draft.file.allow.empty() && draft.file.node.protocol != ring::StoreProtocol::Redis) {
     reader.note(Severity::Warning, place_of(draft, "allow"), kIdleCode, "allow",
                 "'allow' has no effect on memcached clients");

@@ -208,6 +208,8 @@ struct Origin {
   bool has_script_rules : 1 = false;
   /// The request comes from a ring's engine, so a script has the form of store/script/ring_form.h.
   bool is_from_engine : 1 = false;
+  /// The client uses a ring's `cluster_listen`, and adds up SCAN, KEYS and DBSIZE over the nodes.
+  bool lists_own_slots : 1 = false;
   /// The number of a traced request on its worker, or 0. See tracer.h.
   std::uint16_t trace = 0;
 };

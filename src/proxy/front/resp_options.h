@@ -107,6 +107,8 @@ struct RespOptions {
   bool bypasses_ring = false;
   /// The listener is a ring's `primary_listen`, whose role Service::set_role() changes.
   bool reports_role = false;
+  /// The listener is a ring's `cluster_listen`, whose `cluster` Service::set_cluster() changes.
+  bool is_cluster_port = false;
   /// If this is set, the listener calls itself a replica, although it accepts writes.
   std::optional<ShownPrimary> replica_of{};
   /// `pool` is a durable store.

@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "core/net/socket.h"
+#include "proxy/front/redis/commands/cluster_face.h"
 #include "proxy/front/redis/console.h"
 #include "proxy/front/session.h"
 #include "proxy/front/traffic_stats.h"
@@ -112,9 +113,21 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
   }
   const bool keeps_role = options.resp.reports_role && options_.resp.reports_role;
   auto replica_of = keeps_role ? options_.resp.replica_of : options.resp.replica_of;
+  auto cluster = options_.resp.is_cluster_port ? options_.resp.cluster : nullptr;
   options_ = options;
   options_.resp.replica_of = std::move(replica_of);
+  if (cluster != nullptr && options.resp.is_cluster_port) {
+    set_cluster(std::move(cluster));
+  }
   target_ = &target;
+}
+
+void Service::set_cluster(std::shared_ptr<const ClusterFace> cluster) {
+  options_.resp.replica_of.reset();
+  if (const ClusterNode* const primary = cluster->own_primary()) {
+    options_.resp.replica_of = {.host = primary->host, .port = primary->port};
+  }
+  options_.resp.cluster = std::move(cluster);
 }
 
 void Service::set_role(const std::optional<ShownPrimary>& replica_of) {

@@ -229,6 +229,8 @@ class Service final : public net::AcceptHandler {
   /// Sets RespOptions::replica_of. A change between primary and replica dismisses all sessions,
   /// because clients ask for the role only when they connect.
   void set_role(const std::optional<ShownPrimary>& replica_of);
+  /// Sets RespOptions::cluster, and the role that this node has in it.
+  void set_cluster(std::shared_ptr<const ClusterFace> cluster);
   bool is_drained() const { return live_ == 0; }
   bool is_draining() const { return is_draining_; }
   /// Closes clients that have exceeded the idle timeout or the maximum age, and frees spare memory.

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "ring/engine/force.h"
+#include "ring/engine/keyspace/cluster_primaries.h"
 #include "ring/engine/node.h"
 #include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/replica/log_report.h"
@@ -473,6 +474,7 @@ Report report_of(const Node& node) {
   }
   report.protocol = node.directory.is_on() ? kLogProtocol : 1;
   report.ranges = report_ranges(node.context, node.directory, node.logs);
+  report.cluster_ranges = report_cluster_ranges(node.context, node.directory);
   return report;
 }
 

@@ -64,6 +64,10 @@ NodeAddress NodeConfig::address_for_sentinel_clients() const {
   return address_from_outside(*this, sentinel_listen, sentinel_advertised);
 }
 
+NodeAddress NodeConfig::address_for_cluster_clients() const {
+  return address_from_outside(*this, cluster_listen, cluster_advertised);
+}
+
 std::string NodeConfig::label() const {
   return (peer_listen.is_set() ? peer_address() : listen).to_string();
 }

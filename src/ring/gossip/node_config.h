@@ -66,10 +66,12 @@ struct NodeConfig {
   NodeAddress sentinel_listen{};  // For clients that speak Sentinel's protocol; optional.
   std::string sentinel_name{};    // If it is empty, those clients ask for `name`.
   NodeAddress primary_listen{};   // Like `listen`, but only one node is a primary there; optional.
-  // The addresses that those clients receive in place of the three listeners; optional.
+  NodeAddress cluster_listen{};   // For clients of Redis Cluster; optional.
+  // The addresses that those clients receive in place of the four listeners; optional.
   NodeAddress client_advertised{};
   NodeAddress primary_advertised{};
   NodeAddress sentinel_advertised{};
+  NodeAddress cluster_advertised{};
   NodeAddress store{};       // Unset if store_pool names the store.
   std::string store_pool{};  // A pool in the same file; if empty, the server at `store` is used.
   ManagedOptions managed{};  // On if the node itself runs the server at `store`.
@@ -134,6 +136,8 @@ struct NodeConfig {
   /// `sentinel_listen`. The result names no host if the file gives none.
   NodeAddress address_for_clients() const;
   NodeAddress address_for_sentinel_clients() const;
+  /// The same for `cluster_listen`.
+  NodeAddress address_for_cluster_clients() const;
 
   /// Whether peers must encrypt with the ring key, because no certificates authenticate them.
   bool refuses_plain_frames() const;

@@ -434,6 +434,11 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
         role() == Role::Outside && stage != EarlyCopyStage::Done) {
       hello.add_flag(stage == EarlyCopyStage::Copying ? kCopiesEarlyFlag : kLacksRoomFlag);
     }
+    if (hello.client_ports.cluster.port != 0) {
+      hello.format = kFlagsHelloFormat;
+      hello.flags = static_cast<std::uint8_t>(hello.flags.value_or(0) | kClusterPortFlag);
+      hello.cluster_port = hello.client_ports.cluster;
+    }
   }
 }
 

@@ -12,7 +12,12 @@ namespace {
   const bool is_sound = decoder.get(hello.trace) && decoder.get(hello.profile) &&
                         (hello.format < kFlagsHelloFormat || decoder.get(hello.flags));
   hello.client_ports.reports_roles = (hello.flags.value_or(0) & kReportsRolesFlag) != 0;
-  return is_sound;
+  if (!is_sound || (hello.flags.value_or(0) & kClusterPortFlag) == 0) {
+    return is_sound;
+  }
+  const bool has_port = decoder.get(hello.client_ports.cluster);
+  hello.cluster_port = hello.client_ports.cluster;
+  return has_port;
 }
 
 }  // namespace
@@ -36,8 +41,8 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   }
   if (std::max({hello.address.size(), hello.store.size(), hello.held_address.size(),
                 hello.dialed.size(), hello.entry.datacenter.size(), hello.entry.rack.size(),
-                hello.client_ports.data.host.size(), hello.client_ports.sentinel.host.size()}) >
-      kAddressBytesMax) {
+                hello.client_ports.data.host.size(), hello.client_ports.sentinel.host.size(),
+                hello.client_ports.cluster.host.size()}) > kAddressBytesMax) {
     return problem("the hello has a name or address of more than " +
                    std::to_string(kAddressBytesMax) + " bytes");
   }

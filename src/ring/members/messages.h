@@ -31,6 +31,8 @@ inline constexpr std::uint8_t kFirstHelloFormat = 1;
 /// A hello has this format only if it has flags, which follow the profile.
 inline constexpr std::uint8_t kFlagsHelloFormat = 3;
 inline constexpr std::uint8_t kReportsRolesFlag = 1;  // See ClientPorts::reports_roles.
+/// ClientPorts::cluster follows the flags. No earlier release has the hash of such a ring.
+inline constexpr std::uint8_t kClusterPortFlag = 2;
 inline constexpr std::uint8_t kProbesFlag = 0x20;     // The sender is about to add the receiver.
 /// A newcomer's EarlyCopyStage. An earlier release ignores these two, and adds it at once.
 inline constexpr std::uint8_t kCopiesEarlyFlag = 0x40;
@@ -113,6 +115,7 @@ struct Hello {
   std::optional<HelloTrace> trace{};
   std::optional<Profile> profile{};
   std::optional<std::uint8_t> flags{};
+  std::optional<HostPort> cluster_port{};
 
   RingId ring_id() const noexcept { return list.version.ring_id; }
   std::uint32_t process() const noexcept { return clock.origin; }
@@ -126,7 +129,8 @@ struct Hello {
   bool is_outvoted() const noexcept { return trace && trace->is_outvoted; }
 
   static auto fields(auto& self) {
-    return std::tuple_cat(first_fields(self), std::tie(self.trace, self.profile, self.flags));
+    return std::tuple_cat(first_fields(self),
+                          std::tie(self.trace, self.profile, self.flags, self.cluster_port));
   }
   /// Returns the fields of format 1.
   static auto first_fields(auto& self) {

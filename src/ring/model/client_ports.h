@@ -1,5 +1,5 @@
-// ClientPorts: where the clients of a node with `sentinel_listen` reach it. Nodes exchange these,
-// so that each can name the others.
+// ClientPorts: where the clients of a node with `sentinel_listen` or `cluster_listen` reach it.
+// Nodes exchange these, so that each can name the others.
 //
 // Threads: plain values.
 #pragma once
@@ -12,7 +12,7 @@ namespace kvferry::convergence {
 
 struct HostPort {
   std::string host{};
-  std::uint16_t port = 0;  // It is 0 if the node has no `sentinel_listen`.
+  std::uint16_t port = 0;  // It is 0 if the node has no such listener.
 
   static auto fields(auto& self) { return std::tie(self.host, self.port); }
   friend bool operator==(const HostPort&, const HostPort&) = default;
@@ -23,6 +23,7 @@ struct ClientPorts {
   HostPort sentinel{};
   /// `data` is `primary_listen`. A hello has this among its flags, so it is no field here.
   bool reports_roles = false;
+  HostPort cluster{};  // A hello has this after its flags.
 
   static auto fields(auto& self) { return std::tie(self.data, self.sentinel); }
 };

@@ -15,6 +15,7 @@
 
 #include "ring/model/client_ports.h"
 #include "ring/model/doubt.h"
+#include "ring/model/place_set.h"
 #include "ring/model/store_figures.h"
 #include "ring/topology/replica_counts.h"
 #include "ring/topology/ring.h"
@@ -149,6 +150,13 @@ struct RangeReport {
   std::vector<RangeReplicaReport> replicas{};  // Sorted by name.
 };
 
+/// A range as the clients of `cluster_listen` see it. It has the names of MemberReports.
+struct ClusterRange {
+  PlaceSet places{};
+  std::string primary{};
+  std::vector<std::string> owners{};
+};
+
 struct OrderingReport {
   std::string datacenter{};  // The `ordering_datacenter` in force.
   std::string in_file{};     // That of the reporting node's file.
@@ -240,6 +248,7 @@ struct Report {
   // The report's JSON omits the following.
   bool refuses_requests = false;               // As in Routing.
   std::vector<ring::ReplicaCount> replicas{};  // Empty until requests are versioned.
+  std::vector<ClusterRange> cluster_ranges{};  // Empty without `cluster_listen`.
 };
 
 struct OperatorCommand {

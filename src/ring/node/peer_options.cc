@@ -90,6 +90,10 @@ convergence::Settings engine_settings_of(const NodeConfig& config) {
                              .sentinel = {sentinel.host, sentinel.port},
                              .reports_roles = config.primary_listen.is_set()};
   }
+  if (config.cluster_listen.is_set()) {
+    const NodeAddress cluster = config.address_for_cluster_clients();
+    settings.client_ports.cluster = {cluster.host, cluster.port};
+  }
   settings.repair_timeout = std::max(settings.repair_timeout, settings.remote_timeout);
   settings.purge_delay =
       settings.repair_timeout +

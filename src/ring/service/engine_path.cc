@@ -428,7 +428,8 @@ void EnginePath::send_query(call::Call& call, const redis::Request& request,
   const bool is_read = query->kind != KeyQuery::Kind::Flush;
   port_.run_keyless(call, {.kind = is_read ? Operation::Kind::Read : Operation::Kind::Flush,
                            .level = level,
-                           .command = encode(*query)});
+                           .command = encode(*query),
+                           .lists_own_slots = is_read && call.origin.lists_own_slots});
 }
 
 void EnginePath::flush(call::Call& call, bool is_flushall) {

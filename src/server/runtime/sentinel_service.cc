@@ -12,7 +12,20 @@
 namespace kvferry::runtime {
 
 base::Result<void> SentinelService::prepare(const ring::NodeConfig& node) {
-  if (server_ != nullptr || !node.sentinel_listen.is_set()) {
+  if (guide_ != nullptr || (!node.sentinel_listen.is_set() && !node.cluster_listen.is_set())) {
+    return {};
+  }
+  if (base::Result<void> opened = open_port(node); !opened) {
+    return opened;
+  }
+  guide_ = std::make_unique<ring::ClientGuide>(node.sentinel_name.empty() ? node.name
+                                                                          : node.sentinel_name);
+  setup_.control.loop->timers().arm(timer_, setup_.control.loop->now() + kSentinelReviewInterval);
+  return {};
+}
+
+base::Result<void> SentinelService::open_port(const ring::NodeConfig& node) {
+  if (!node.sentinel_listen.is_set()) {
     return {};
   }
   auto server = std::make_unique<ring::SentinelServer>(static_cast<ring::SentinelHost&>(*this),
@@ -25,9 +38,6 @@ base::Result<void> SentinelService::prepare(const ring::NodeConfig& node) {
                        "pool '" + node.name + "': sentinel_listen: " + opened.error().text());
   }
   server_ = std::move(server);
-  guide_ = std::make_unique<ring::ClientGuide>(node.sentinel_name.empty() ? node.name
-                                                                          : node.sentinel_name);
-  setup_.control.loop->timers().arm(timer_, setup_.control.loop->now() + kSentinelReviewInterval);
   return {};
 }
 
@@ -53,12 +63,15 @@ void SentinelService::review() {
   net::Loop& loop = *setup_.control.loop;
   const std::optional<convergence::Report> report = setup_.ring.convergence_report();
   if (!report) {
-    return;  // The configuration allows `sentinel_listen` only with convergence.
+    return;  // The configuration allows these ports only with convergence.
   }
   const ring::Availability availability = setup_.ring.availability(setup_.ring.details(), report);
   const ring::ClientGuide::Admission admission = guide_->review(*report, availability, loop.now());
   show_role(guide_->view());
-  server_->follow(guide_->view());
+  show_cluster(*report);
+  if (server_ != nullptr) {
+    server_->follow(guide_->view());
+  }
   apply(admission, availability.why_unready);
   const base::Millis interval = refusal_.empty() ? kSentinelReviewInterval : kRefusalReviewInterval;
   loop.timers().arm(timer_, loop.now() + interval);
@@ -106,6 +119,16 @@ void SentinelService::show_role(const ring::SentinelView& view) {
     change_listeners([replica_of](front::Service& service) {
       if (service.options().resp.reports_role) {
         service.set_role(replica_of);
+      }
+    });
+  }
+}
+
+void SentinelService::show_cluster(const convergence::Report& report) {
+  if (const auto face = cluster_map_.review(report, setup_.control.loop->now())) {
+    change_listeners([face](front::Service& service) {
+      if (service.options().resp.is_cluster_port) {
+        service.set_cluster(face);
       }
     });
   }

@@ -1,5 +1,5 @@
 // SentinelService: serves `sentinel_listen` from the state of the ring, and applies the decisions
-// of the ClientGuide to the node's clients on the workers.
+// of the ClientGuide and the ClusterMap to the node's clients on the workers.
 //
 // Threads: control.
 #pragma once
@@ -15,6 +15,7 @@
 #include "core/net/timer.h"
 #include "ring/node/sentinel/client_guide.h"
 #include "ring/node/sentinel/sentinel_server.h"
+#include "server/runtime/cluster_map.h"
 #include "server/runtime/control_context.h"
 #include "server/runtime/reload/plan_publisher.h"
 #include "server/runtime/ring_service.h"
@@ -46,9 +47,11 @@ class SentinelService final : private ring::SentinelHost {
   void stop_listening();
 
  private:
+  base::Result<void> open_port(const ring::NodeConfig& node);
   void review();
   void apply(const ring::ClientGuide::Admission& admission, std::string_view state);
   void show_role(const ring::SentinelView& view);
+  void show_cluster(const convergence::Report& report);
   /// Has each worker pass the node's listeners for clients to `change`.
   void change_listeners(const std::function<void(front::Service&)>& change) const;
 
@@ -62,7 +65,8 @@ class SentinelService final : private ring::SentinelHost {
   std::string
       refusal_;  // The line that new clients of `listen` get; empty while they are admitted.
   std::optional<front::ShownPrimary> replica_of_ = front::ShownPrimary();  // At `primary_listen`.
-  std::unique_ptr<ring::SentinelServer> server_;
+  ClusterMap cluster_map_;
+  std::unique_ptr<ring::SentinelServer> server_;  // Null without `sentinel_listen`.
   net::Timer timer_{net::Timer::Callback::to<&SentinelService::review>(this)};
 };
 

@@ -408,6 +408,9 @@ void info_pools(const Sources& sources, std::string& out) {
     info_line(out, "pool_" + name,
               fmt::format("backends={},up={},{}", pool.backends, pool.up, figures_text(pool.sum)));
   }
+  if (sources.asker.is_cluster_port) {
+    info_line(out, "lists_own_slots", "1");
+  }
   if (sources.asker.bypasses_ring) {
     info_line(out, "bypasses_ring", "1");
   }

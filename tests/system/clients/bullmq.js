@@ -1,4 +1,4 @@
-// BullMQ with default options, and a hash tag in its prefix. Usage: node bullmq.js PORT
+// BullMQ with default options, and a hash tag in its prefix. Usage: node bullmq.js PORT|cluster [TAG]
 'use strict';
 
 const assert = require('node:assert');
@@ -7,7 +7,9 @@ const { Queue, QueueEvents, Worker } = require('bullmq');
 const JOBS = 30;
 
 async function main() {
-  const options = { connection: { host: '127.0.0.1', port: Number(process.argv[2]) }, prefix: '{bull}' };
+  const [port, tag = 'bull'] = process.argv.slice(2);
+  const cluster = port === 'cluster' ? require('./cluster/ioredis').connect() : null;
+  const options = { connection: cluster ?? { host: '127.0.0.1', port: Number(port) }, prefix: `{${tag}}` };
   const queue = new Queue('squares', options);
   const events = new QueueEvents('squares', { ...options, lastEventId: '0' });
   const seen = [];
@@ -28,6 +30,7 @@ async function main() {
   await Promise.all([worker.close(), events.close()]);
   await queue.obliterate();
   await queue.close();
+  cluster?.disconnect();
 }
 
 main().catch((error) => {

@@ -1,14 +1,17 @@
 // Decides whether a request of a Redis client is refused, answered locally or sent to the target.
+#include <fmt/format.h>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/effect.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/protocol/redis_commands/waiting.h"
 #include "core/protocol/resp/request_writer.h"
 #include "proxy/front/admin_commands.h"
+#include "proxy/front/redis/commands/cluster_face.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/redis_host.h"
 #include "proxy/front/redis/refusals.h"
@@ -77,6 +80,9 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
 
 /// Runs a command that has passed all checks.
 void RespClient::run(const Command& command, Args args, std::string_view bytes) {
+  if (options().is_cluster_port && redirect(command, args)) [[unlikely]] {
+    return;
+  }
   // UNWATCH is queued like other commands, and has no effect there.
   if (is_in_multi() &&
       (command.in_multi == InMulti::Queued || command.in_multi == InMulti::NoEffect ||
@@ -113,6 +119,30 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
   } else {
     send(request);
   }
+}
+
+/// Answers with MOVED, and returns true, if another node is the primary of the first key.
+bool RespClient::redirect(const Command& command, Args args) {
+  if ((command.flags & redis::kPubSub) != 0) {
+    return false;  // Every node has every channel.
+  }
+  std::size_t key_at = command.sole_key;
+  if (key_at == 0 || key_at >= args.size()) {
+    redis::KeyPlaces& keys = service_.resp_keys_;
+    if (redis::find_keys(command, args, keys) != redis::KeyOutcome::Found || keys.is_empty()) {
+      return false;
+    }
+    key_at = keys.all().front().index;
+  }
+  const ClusterFace& cluster = *options().cluster;
+  const std::uint16_t slot = worker().redis_host->key_slot(args[key_at]);
+  const ClusterNode* const primary = cluster.redirect_for(slot);
+  if (primary == nullptr ||
+      (allows_replicas_ && primary == cluster.own_primary() && redis::is_always_read(command))) {
+    return false;
+  }
+  reject(command, fmt::format("MOVED {} {}:{}", slot, primary->host, primary->port));
+  return true;
 }
 
 void RespClient::run_in_transaction(const redis::Request& request) {
@@ -291,6 +321,7 @@ Call& RespClient::make_call_for(const redis::Request& request) {
     attach_script_rules(call);
   }
   if (request.command.routing != Routing::SingleKey) [[unlikely]] {
+    call.origin.lists_own_slots = options().is_cluster_port;
     start_timing();
   }
   if (tracking_ != nullptr) [[unlikely]] {

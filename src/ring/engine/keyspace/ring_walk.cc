@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/protocol/resp/request_writer.h"
+#include "ring/engine/keyspace/cluster_primaries.h"
 #include "ring/engine/keyspace/walk_plan.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/ranges/coordinator/dispatcher.h"
@@ -58,10 +59,15 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
         plan_(make_plan()) {}
 
   void run() {
+    if (operation_.lists_own_slots && query_.kind == Kind::Scan) {
+      plan_.narrow_in_cursor(ranges_of_own_slots(node_, directory_));
+    } else if (operation_.lists_own_slots && query_.kind != Kind::Elements) {
+      plan_.narrow(ranges_of_own_slots(node_, directory_));
+    }
     if (query_.cursor != 0) {
       plan_.resume(query_.cursor, [this](NodeId id) { return incarnation_of(id); });
     } else if (query_.kind == Kind::Random) {
-      plan_.go_to(node_.environment.random() % layout_->ranges().size());
+      plan_.go_to(node_.environment.random() % plan_.range_count());
       passes_left_ = plan_.position().first == 0 ? 0 : 1;
     } else if (needs_every_rack() || may_miss_keys()) {
       passes_left_ = static_cast<std::uint32_t>(plan_.range().owners.size()) - 1;

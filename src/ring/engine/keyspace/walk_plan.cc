@@ -1,7 +1,9 @@
 #include "ring/engine/keyspace/walk_plan.h"
 
 #include <algorithm>
+#include <bit>
 #include <limits>
+#include <string>
 #include <utility>
 
 #include "ring/model/codec.h"
@@ -26,6 +28,37 @@ WalkPlan::WalkPlan(const Layout& layout, std::span<const Range> ranges) : layout
     order_.push_back(&range);
   }
   begin_in(ranges.front().owners.front().rack);
+}
+
+void WalkPlan::narrow(std::vector<const Range*> ranges) {
+  order_ = std::move(ranges);
+  begin_in(order_.front()->owners.front().rack);
+}
+
+void WalkPlan::narrow_in_cursor(const std::vector<const Range*>& ranges) {
+  std::uint64_t selection = 0;
+  for (const Range& range : layout_->ranges()) {
+    if (range.is_own && selectable_.size() < kCursorRangesMax) {
+      selection |= std::ranges::count(ranges, &range) == 0 ? 0 : selection_values();
+      selectable_.push_back(&range);
+    }
+  }
+  select(std::popcount(selection) == std::ssize(ranges) ? selection : 0);
+}
+
+void WalkPlan::select(std::uint64_t selection) {
+  if (selectable_.empty()) {
+    return;
+  }
+  selection_ = selection;
+  std::vector<const Range*> ranges;
+  for (const Range& range : layout_->ranges()) {
+    const auto bit = std::ranges::find(selectable_, &range) - selectable_.begin();
+    if (selection == 0 || ((selection >> bit) & 1U) != 0) {
+      ranges.push_back(&range);
+    }
+  }
+  narrow(std::move(ranges));
 }
 
 void WalkPlan::begin_in(std::uint32_t rack) {
@@ -56,8 +89,8 @@ void WalkPlan::advance(NodeId owner, const Stamp& incarnation, std::uint64_t sto
 }
 
 std::uint64_t WalkPlan::check_values() const noexcept {
-  return std::max(kCursorCheckValuesMin,
-                  kCursorTagValues / (rack_count() * rack_count() * order_.size()));
+  return std::max(kCursorCheckValuesMin, kCursorTagValues / (rack_count() * rack_count() *
+                                                             order_.size() * selection_values()));
 }
 
 std::optional<std::uint64_t> WalkPlan::cursor() const {
@@ -65,19 +98,26 @@ std::optional<std::uint64_t> WalkPlan::cursor() const {
     return 0;
   }
   const Owner* const replica = range().find(at_.replica);
-  const std::uint64_t tags = order_.size() * rack_count() * rack_count() * check_values();
+  const std::uint64_t tags =
+      order_.size() * rack_count() * rack_count() * check_values() * selection_values();
   if (at_.store_cursor >= kWalkCursorMax / tags) {
     return std::nullopt;
   }
   std::uint64_t number = (at_.store_cursor * order_.size()) + at_.first;
   number = (number * rack_count()) + (replica == nullptr ? 0 : replica->rack);
   number = (number * rack_count()) + at_.home_rack;
-  const std::uint64_t check = hash_bytes(encode(number) + encode(at_.incarnation), layout_->hash());
-  return (number * check_values()) + (check % check_values());
+  std::string checked = encode(number) + encode(at_.incarnation);
+  // On another node, the same bits may select other ranges.
+  for (std::size_t i = 0; selection_ != 0 && i < order_.size(); ++i) {
+    checked += encode(order_[i]->index);
+  }
+  number = (number * check_values()) + (hash_bytes(checked, layout_->hash()) % check_values());
+  return (number * selection_values()) + selection_;
 }
 
 void WalkPlan::resume(std::uint64_t cursor, const std::function<Stamp(NodeId)>& incarnation_of) {
-  std::uint64_t rest = cursor / check_values();
+  select(cursor % selection_values());
+  std::uint64_t rest = cursor / selection_values() / check_values();
   const auto take = [&rest](std::uint64_t radix) {
     return std::exchange(rest, rest / radix) % radix;
   };
@@ -89,6 +129,7 @@ void WalkPlan::resume(std::uint64_t cursor, const std::function<Stamp(NodeId)>& 
     advance(replica, incarnation_of(replica), rest);
   }
   if (this->cursor() != cursor) {
+    select(0);
     begin_in(range().owners.front().rack);
   }
 }

@@ -23,6 +23,9 @@
 
 namespace kvferry::convergence {
 
+/// A cursor can select among this many of a node's own ranges, and has one bit for each.
+inline constexpr std::size_t kCursorRangesMax = 8;
+
 struct WalkPosition {
   std::uint32_t home_rack = 0;  // It decides the order.
   std::size_t first = 0;        // The ranges before this one are done.
@@ -39,6 +42,13 @@ class WalkPlan {
   /// The plan covers `ranges`, which are at least one of the layout's, and begins in the own rack.
   WalkPlan(const Layout& layout, std::span<const Range> ranges);
 
+  /// Begins anew, and covers only `ranges`, which are at least one. The plan must not be resumed.
+  void narrow(std::vector<const Range*> ranges);
+  /// The same, but the cursor records the ranges, and resume() returns to those of its cursor. If a
+  /// cursor cannot hold them or is outdated, the plan covers the whole ring, and so misses no key.
+  void narrow_in_cursor(const std::vector<const Range*>& ranges);
+
+  std::size_t range_count() const noexcept { return order_.size(); }
   const WalkPosition& position() const noexcept { return at_; }
   bool is_over() const noexcept { return at_.first == order_.size(); }
   /// The next two require that the walk is not over.
@@ -61,10 +71,14 @@ class WalkPlan {
  private:
   std::uint64_t rack_count() const noexcept { return order_.front()->owners.size(); }
   std::uint64_t check_values() const noexcept;
+  std::uint64_t selection_values() const noexcept { return std::uint64_t{1} << selectable_.size(); }
+  void select(std::uint64_t selection);
 
   const Layout* layout_;
   std::vector<const Range*> order_;
   WalkPosition at_;
+  std::vector<const Range*> selectable_;  // Empty without narrow_in_cursor().
+  std::uint64_t selection_ = 0;           // A bit for each of those, or 0 for the whole ring.
 };
 
 }  // namespace kvferry::convergence

@@ -34,6 +34,7 @@ struct Operation {
   std::string command{};     // The whole request, in the store's protocol.
   bool runs_alone = false;   // The update must not share a Paxos round, like memcached's `cas`.
   bool is_flushall = false;  // The flush is Redis's FLUSHALL, which a store may forbid separately.
+  bool lists_own_slots = false;  // The KeyQuery comes from a client of `cluster_listen`.
   /// If it is set, it returns whether the client of a flush has disconnected.
   std::function<bool()> has_left{};
 };

@@ -30,7 +30,7 @@ std::optional<std::string> find_tag(std::uint64_t owner, NodeId self, ring::Ring
 }
 
 bool has_other_hash(std::uint64_t owner, NodeId self, ring::RingOptions options) {
-  for (int hash = 0; hash <= static_cast<int>(ring::KeyHash::Murmur3X64); ++hash) {
+  for (int hash = 0; hash <= static_cast<int>(ring::KeyHash::ClusterSlot); ++hash) {
     options.hash = static_cast<ring::KeyHash>(hash);
     if (state_owner_of(self, options) == owner) {
       return true;

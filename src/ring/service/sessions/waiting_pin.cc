@@ -117,7 +117,7 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
     }
     context_.port.submit(std::move(batch), [self = shared_from_this(), next](BatchResult&& result) {
       if (result.stopped_at) {  // A change of the members has put the keys into several ranges.
-        self->finish({Outcome::Done, redis_error_line(ring::kApartRangesText)});
+        self->finish({Outcome::Done, '-' + std::string(ring::kApartRangesText) + "\r\n"});
         return;
       }
       (*self.*next)(std::move(unpack_results(result).front()));

@@ -85,6 +85,11 @@ void Side::connect() {
   const std::string_view pools = resp::bulk_of(pools_reply).value_or("");
   is_kvferry_ = pools.starts_with("# Pools");
   bypasses_ring_ = resp::info_field(pools, "bypasses_ring") == "1";
+  if (resp::info_field(pools, "lists_own_slots") == "1") {
+    fail(SideFailure::Permanent,
+         "it is a ring's cluster_listen, which lists only one node's keys; give the port of its "
+         "listen, such as 8102");
+  }
   // A listener that presents itself as a cluster still serves every key.
   is_cluster_node_ = !is_kvferry_ && resp::info_field(info, "cluster_enabled") == "1";
   if (is_cluster_node_ && options_.needs_all_keys) {

@@ -85,7 +85,8 @@ void set_protocol(const config::Model& model, const config::PoolConfig& pool,
   }
   options.resp.sums_keyspace = pool.options.redis.sums_keyspace;
   options.resp.passes_logins = pool.options.redis.auth_mode == backend::AuthMode::Passthrough;
-  if (pool.is_cluster) {
+  options.resp.is_cluster_port = listener.is_cluster_port;
+  if (pool.is_cluster || listener.is_cluster_port) {
     options.resp.cluster = std::make_shared<const front::ClusterFace>(pool.cluster_announce);
   }
   const config::RedisClientOptions& clients = pool.redis_clients;

@@ -102,7 +102,7 @@ bool inherits_service(const Configuration& own) {
     return address.is_set() && !is_inherited(address);
   };
   if (own.node && (is_new(own.node->peer_listen) || is_new(own.node->sentinel_listen) ||
-                   is_new(own.node->primary_listen))) {
+                   is_new(own.node->primary_listen) || is_new(own.node->cluster_listen))) {
     return false;
   }
   const auto inherits_listener = [](const auto& owner) {

@@ -1,6 +1,7 @@
 'use strict';
 
-exports.sentinels = process.env.SENTINELS.split(',').map((text) => text.split(':')).map(([host, port]) => ({ host, port: Number(port) }));
+exports.addressesIn = (list) => list.split(',').map((text) => text.split(':')).map(([host, port]) => ({ host, port: Number(port) }));
+exports.sentinels = exports.addressesIn(process.env.SENTINELS ?? '');
 
 exports.writeForever = async (set) => {
   for (let number = 0; ; ++number) {

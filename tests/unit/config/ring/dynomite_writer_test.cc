@@ -134,6 +134,9 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
       "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, sentinel_listen: h:3,\n"
       "       sentinel_name: main, client_advertise: nat, sentinel_advertise: 'nat:4',\n"
       "       primary_listen: h:5, primary_advertise: 'nat:6', allow: [keys]}\n");
+  expect_round_trip(
+      "ring: {listen: h:1, rack: r, servers: [h:2:1], convergence: on, cluster_listen: h:3,\n"
+      "       cluster_advertise: 'nat:4', hash: cluster_slot, hash_tag: '{}'}\n");
 }
 
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
@@ -168,6 +171,8 @@ TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
                                              "sentinel_advertise",
                                              "primary_listen",
                                              "primary_advertise",
+                                             "cluster_listen",
+                                             "cluster_advertise",
                                              "allow"};
   const std::string shown = show(kFullNode);
   for (const Key<NodeDraft>& key : node_keys()) {

@@ -54,6 +54,19 @@ TEST(Hello, TheFlagsSayThatThePortReportsRoles) {
   EXPECT_TRUE(parse_hello(encode(hello)).value().client_ports.reports_roles);
 }
 
+TEST(Hello, AFlagAnnouncesTheClusterPort) {
+  Hello hello = sound_hello();
+  hello.profile.emplace();
+  hello.trace.emplace();
+  hello.format = kFlagsHelloFormat;
+  hello.flags = kClusterPortFlag;
+  EXPECT_THAT(problem_of(encode(hello)), HasSubstr("incomplete"));
+  hello.cluster_port = {std::string(kAddressBytesMax, 'h'), 8105};
+  EXPECT_EQ(parse_hello(encode(hello)).value().client_ports.cluster, hello.cluster_port);
+  hello.cluster_port->host += 'h';
+  EXPECT_THAT(problem_of(encode(hello)), HasSubstr("address of more than"));
+}
+
 TEST(Hello, AProfileHasLimits) {
   Hello hello = sound_hello();
   hello.trace.emplace();

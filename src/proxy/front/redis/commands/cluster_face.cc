@@ -4,7 +4,7 @@
 #include <array>
 #include <charconv>
 #include <fmt/format.h>
-#include <iterator>
+#include <utility>
 
 #include <openssl/evp.h>
 
@@ -37,14 +37,35 @@ ClusterNode make_cluster_node(std::string_view address) {
 }
 
 ClusterFace::ClusterFace(const std::vector<std::string>& addresses) {
-  std::ranges::transform(addresses, std::back_inserter(nodes_), make_cluster_node);
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    nodes_.push_back(make_cluster_node(addresses[i]));
+    nodes_.back().slots.push_back(
+        {first_slot(i, addresses.size()), first_slot(i + 1, addresses.size()) - 1});
+  }
+}
+
+ClusterFace::ClusterFace(std::vector<ClusterNode> nodes, bool redirects)
+    : nodes_(std::move(nodes)), node_by_slot_(redirects ? kClusterSlots : 0) {
+  for (std::size_t i = 0; i < nodes_.size(); ++i) {
+    if (nodes_[i].is_self) {
+      own_primary_ = nodes_[i].primary;
+    }
+    for (const SlotRun& run : nodes_[i].slots) {
+      for (std::uint32_t slot = run.first; redirects && slot <= run.last; ++slot) {
+        node_by_slot_[slot] = static_cast<std::uint16_t>(i);
+      }
+    }
+  }
 }
 
 std::vector<ClusterNode> ClusterFace::nodes(std::string_view local_address) const {
-  return nodes_.empty() ? std::vector<ClusterNode>{make_cluster_node(local_address)} : nodes_;
+  return nodes_.empty() ? ClusterFace(std::vector{std::string(local_address)}).nodes_ : nodes_;
 }
 
 std::size_t find_self(const std::vector<ClusterNode>& nodes, std::string_view local_address) {
+  if (const auto known = std::ranges::find_if(nodes, &ClusterNode::is_self); known != nodes.end()) {
+    return static_cast<std::size_t>(known - nodes.begin());
+  }
   const ClusterNode self = make_cluster_node(local_address);
   const auto found = std::ranges::find_if(nodes, [&](const ClusterNode& node) {
     return node.host == self.host && node.port == self.port;

@@ -4,6 +4,8 @@
 // The announced addresses appear as nodes that own equal slot ranges, in their order. Each of them
 // serves every key, so no client is ever redirected.
 //
+// At a ring's `cluster_listen`, the ring assigns the slots instead, and clients are redirected.
+//
 // Source:    redis.io, cluster specification; the replies of redis-server 7.0 to CLUSTER.
 // Lifetime:  It is published with the options of its listener.
 // Threads:   It is immutable, so any thread may read it.
@@ -11,6 +13,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,10 +22,23 @@ namespace kvferry::front {
 
 inline constexpr std::uint32_t kClusterSlots = 16384;
 
+/// Both ends are included.
+struct SlotRun {
+  std::uint32_t first = 0;
+  std::uint32_t last = 0;
+
+  friend bool operator==(const SlotRun&, const SlotRun&) = default;
+};
+
 struct ClusterNode {
   std::string host;
   std::uint16_t port = 0;
   std::string id;  // 40 hexadecimal digits that depend only on the address.
+  std::vector<SlotRun> slots{};
+  std::optional<std::size_t> primary{};  // The index of the node whose replica it is.
+  bool is_self = false;                  // Only a ring knows this.
+
+  friend bool operator==(const ClusterNode&, const ClusterNode&) = default;
 };
 
 /// Returns the node at `address`, which is "host:port". A host with colons is in brackets.
@@ -33,12 +49,24 @@ class ClusterFace {
   /// `addresses` have the form that make_cluster_node() takes. If there are none, each client sees
   /// one node: the address to which it has connected.
   explicit ClusterFace(const std::vector<std::string>& addresses);
+  /// The slots of `nodes` must cover each slot once.
+  ClusterFace(std::vector<ClusterNode> nodes, bool redirects);
+
+  /// Returns the node to which a request for `slot` must go, or null if this one serves it.
+  const ClusterNode* redirect_for(std::uint16_t slot) const {
+    const ClusterNode* const node = node_by_slot_.empty() ? nullptr : &nodes_[node_by_slot_[slot]];
+    return node == nullptr || node->is_self ? nullptr : node;
+  }
+  /// Returns null unless this node is a replica.
+  const ClusterNode* own_primary() const { return own_primary_ ? &nodes_[*own_primary_] : nullptr; }
 
   /// Returns the nodes for a client that has connected to `local_address`.
   std::vector<ClusterNode> nodes(std::string_view local_address) const;
 
  private:
   std::vector<ClusterNode> nodes_;
+  std::vector<std::uint16_t> node_by_slot_;  // Empty unless clients are redirected.
+  std::optional<std::size_t> own_primary_;
 };
 
 /// Returns the first slot of node `index` among `count`, or kClusterSlots if `index` is `count`.
@@ -47,7 +75,7 @@ constexpr std::uint32_t first_slot(std::size_t index, std::size_t count) noexcep
   return static_cast<std::uint32_t>(index * kClusterSlots / count);
 }
 
-/// Returns the index of the node at `local_address`, or 0 if there is none.
+/// Returns the index of the node with `is_self`, or else of that at `local_address`, or else 0.
 std::size_t find_self(const std::vector<ClusterNode>& nodes, std::string_view local_address);
 
 }  // namespace kvferry::front

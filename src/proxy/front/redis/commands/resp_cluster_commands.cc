@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <fmt/format.h>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,15 +40,35 @@ std::vector<ClusterNode> nodes_for(const CommandContext& context, ReplyWriter& r
   return context.options.cluster->nodes(context.connection.local_address());
 }
 
-void write_shard(const std::vector<ClusterNode>& nodes, std::size_t index, ReplyWriter& reply) {
+std::size_t count_primaries(const std::vector<ClusterNode>& nodes) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(nodes, [](const ClusterNode& node) { return !node.primary; }));
+}
+
+/// Returns the index `primary`, followed by those of its replicas.
+std::vector<std::size_t> shard_of(const std::vector<ClusterNode>& nodes, std::size_t primary) {
+  std::vector<std::size_t> shard = {primary};
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (nodes[i].primary == primary) {
+      shard.push_back(i);
+    }
+  }
+  return shard;
+}
+
+/// Returns a line of CLUSTER NODES without its end.
+std::string node_line(const std::vector<ClusterNode>& nodes, std::size_t index, std::size_t self) {
   const ClusterNode& node = nodes[index];
-  reply.map(2);
-  reply.bulk("slots");
-  reply.array(2);
-  reply.integer(first_slot(index, nodes.size()));
-  reply.integer(std::int64_t{first_slot(index + 1, nodes.size())} - 1);
-  reply.bulk("nodes");
-  reply.array(1);
+  std::string line = fmt::format("{} {}:{}@{} {}{} 0 0 1 connected", node.id, node.host, node.port,
+                                 node.port + kBusPortDistance, index == self ? "myself," : "",
+                                 node.primary ? "slave " + nodes[*node.primary].id : "master -");
+  for (const SlotRun& run : node.slots) {
+    line += fmt::format(" {}-{}", run.first, run.last);
+  }
+  return line;
+}
+
+void write_shard_node(const ClusterNode& node, ReplyWriter& reply) {
   reply.map(7);
   reply.bulk("id");
   reply.bulk(node.id);
@@ -58,18 +79,34 @@ void write_shard(const std::vector<ClusterNode>& nodes, std::size_t index, Reply
   reply.bulk("endpoint");
   reply.bulk(node.host);
   reply.bulk("role");
-  reply.bulk("master");
+  reply.bulk(node.primary ? "replica" : "master");
   reply.bulk("replication-offset");
   reply.integer(0);
   reply.bulk("health");
   reply.bulk("online");
 }
 
+void write_shard(const std::vector<ClusterNode>& nodes, std::size_t primary, ReplyWriter& reply) {
+  reply.map(2);
+  reply.bulk("slots");
+  reply.array(2 * nodes[primary].slots.size());
+  for (const SlotRun& run : nodes[primary].slots) {
+    reply.integer(run.first);
+    reply.integer(run.last);
+  }
+  const std::vector<std::size_t> shard = shard_of(nodes, primary);
+  reply.bulk("nodes");
+  reply.array(shard.size());
+  for (const std::size_t index : shard) {
+    write_shard_node(nodes[index], reply);
+  }
+}
+
 void asking(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   if (context.options.cluster == nullptr) {
     reply.error(kNoCluster);
   } else {
-    reply.simple("OK");  // It has no effect, because kvferry never redirects.
+    reply.simple("OK");  // It has no effect, because kvferry never sends ASK.
   }
 }
 
@@ -78,18 +115,17 @@ void cluster_info(const CommandContext& context, CommandArgs /*args*/, ReplyWrit
     reply.verbatim("txt", "cluster_enabled:0\r\n");
     return;
   }
-  const std::size_t count =
-      context.options.cluster->nodes(context.connection.local_address()).size();
+  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
   reply.verbatim("txt", fmt::format("cluster_state:ok\r\n"
                                     "cluster_slots_assigned:{0}\r\n"
                                     "cluster_slots_ok:{0}\r\n"
                                     "cluster_slots_pfail:0\r\n"
                                     "cluster_slots_fail:0\r\n"
                                     "cluster_known_nodes:{1}\r\n"
-                                    "cluster_size:{1}\r\n"
+                                    "cluster_size:{2}\r\n"
                                     "cluster_current_epoch:1\r\n"
                                     "cluster_my_epoch:1\r\n",
-                                    kClusterSlots, count));
+                                    kClusterSlots, nodes.size(), count_primaries(nodes)));
 }
 
 void cluster_key_slot(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
@@ -103,6 +139,13 @@ void cluster_my_id(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   }
 }
 
+void cluster_my_shard_id(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
+  if (const auto nodes = nodes_for(context, reply); !nodes.empty()) {
+    const std::size_t self = find_self(nodes, context.connection.local_address());
+    reply.bulk(nodes[nodes[self].primary.value_or(self)].id);
+  }
+}
+
 void cluster_nodes(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   const std::vector<ClusterNode> nodes = nodes_for(context, reply);
   if (nodes.empty()) {
@@ -111,25 +154,28 @@ void cluster_nodes(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   const std::size_t self = find_self(nodes, context.connection.local_address());
   std::string text;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
-    text +=
-        fmt::format("{} {}:{}@{} {}master - 0 0 1 connected {}-{}\n", nodes[i].id, nodes[i].host,
-                    nodes[i].port, nodes[i].port + kBusPortDistance, i == self ? "myself," : "",
-                    first_slot(i, nodes.size()), first_slot(i + 1, nodes.size()) - 1);
+    text += node_line(nodes, i, self) + "\n";
   }
   reply.verbatim("txt", text);
 }
 
-/// An emulated node has no replicas. An unknown node is an error.
 void cluster_replicas(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
-  for (const std::vector<ClusterNode> nodes = nodes_for(context, reply);
-       const ClusterNode& node : nodes) {
-    if (resp::is_word(args[2], node.id)) {
-      reply.array(0);
-      return;
-    }
+  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+  if (nodes.empty()) {
+    return;
   }
-  if (context.options.cluster != nullptr) {
+  const auto named = std::ranges::find_if(
+      nodes, [&](const ClusterNode& node) { return resp::is_word(args[2], node.id); });
+  if (named == nodes.end()) {
     reply.error(std::string("ERR Unknown node ").append(args[2]));
+  } else if (named->primary) {
+    reply.error("ERR The specified node is not a master");
+  } else {
+    const auto shard = shard_of(nodes, static_cast<std::size_t>(named - nodes.begin()));
+    reply.array(shard.size() - 1);
+    for (const std::size_t index : std::span(shard).subspan(1)) {
+      reply.bulk(node_line(nodes, index, find_self(nodes, context.connection.local_address())));
+    }
   }
 }
 
@@ -138,9 +184,11 @@ void cluster_shards(const CommandContext& context, CommandArgs /*args*/, ReplyWr
   if (nodes.empty()) {
     return;
   }
-  reply.array(nodes.size());
+  reply.array(count_primaries(nodes));
   for (std::size_t i = 0; i < nodes.size(); ++i) {
-    write_shard(nodes, i, reply);
+    if (!nodes[i].primary) {
+      write_shard(nodes, i, reply);
+    }
   }
 }
 
@@ -149,16 +197,25 @@ void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   if (nodes.empty()) {
     return;
   }
-  reply.array(nodes.size());
+  std::map<std::pair<std::uint32_t, std::uint32_t>, std::size_t> primaries;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
-    reply.array(3);
-    reply.integer(first_slot(i, nodes.size()));
-    reply.integer(std::int64_t{first_slot(i + 1, nodes.size())} - 1);
-    reply.array(4);
-    reply.bulk(nodes[i].host);
-    reply.integer(nodes[i].port);
-    reply.bulk(nodes[i].id);
-    reply.map(0);
+    for (const SlotRun& run : nodes[i].slots) {
+      primaries[{run.first, run.last}] = i;
+    }
+  }
+  reply.array(primaries.size());
+  for (const auto& [run, primary] : primaries) {
+    const std::vector<std::size_t> shard = shard_of(nodes, primary);
+    reply.array(2 + shard.size());
+    reply.integer(run.first);
+    reply.integer(run.second);
+    for (const std::size_t index : shard) {
+      reply.array(4);
+      reply.bulk(nodes[index].host);
+      reply.integer(nodes[index].port);
+      reply.bulk(nodes[index].id);
+      reply.map(0);
+    }
   }
 }
 
@@ -243,7 +300,7 @@ constexpr CommandHandler kClusterHandlers[] = {
     {redis::Id::ClusterKeyslot, cluster_key_slot, HookAccess::Allowed},
     {redis::Id::ClusterLinks, cluster_links, HookAccess::Allowed},
     {redis::Id::ClusterMyid, cluster_my_id, HookAccess::Allowed},
-    {redis::Id::ClusterMyshardid, cluster_my_id, HookAccess::Allowed},
+    {redis::Id::ClusterMyshardid, cluster_my_shard_id, HookAccess::Allowed},
     {redis::Id::ClusterNodes, cluster_nodes, HookAccess::Allowed},
     {redis::Id::ClusterReplicas, cluster_replicas, HookAccess::Allowed},
     {redis::Id::ClusterShards, cluster_shards, HookAccess::Allowed},

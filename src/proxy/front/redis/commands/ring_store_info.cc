@@ -45,8 +45,8 @@ std::string merge_ring_info(std::string_view store, std::string_view own,
   while (!store.empty()) {
     const std::string_view line = base::trim(base::take_until(store, "\n"), "\r");
     const std::string_view name = line.substr(0, line.find(':'));
-    const bool is_own =
-        title == "# Stats" || name == "process_id" || name.starts_with("uptime_in_");
+    const bool is_own = title == "# Stats" || name == "process_id" || name == "cluster_enabled" ||
+                        name.starts_with("uptime_in_");
     const std::string_view value = name == "tcp_port"        ? port
                                    : is_own && !name.empty() ? resp::info_field(own, name)
                                                              : "";
@@ -55,6 +55,8 @@ std::string merge_ring_info(std::string_view store, std::string_view own,
       out.append(line).append("\r\n").append(is_about_node(title) ? info_section(own, title) : "");
     } else if (line.starts_with("db") && line.find_first_of("0123456789") == 2) {
       append_database_line(line, options, out);
+    } else if (options.is_cluster_port && (name == "redis_mode" || name == "server_mode")) {
+      out.append(name).append(":cluster\r\n");
     } else if (!value.empty()) {
       out.append(name).append(":").append(value).append("\r\n");
     } else if (line.empty() || !is_about_node(title)) {

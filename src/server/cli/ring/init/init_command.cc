@@ -112,6 +112,7 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
   Subcommand command{"ring init",
                      std::string(kRingInitUsage),
                      {{"--tls", &request.setup.has_tls},
+                      {"--cluster", &request.setup.is_cluster},
                       {"--client-tls", &request.setup.has_client_tls},
                       {"--passwords", &request.setup.has_passwords},
                       {"--new-authority", &request.replaces_authority},
@@ -186,6 +187,13 @@ class RingInit {
       return earlier.error();
     }
     setup_ = std::move(*earlier);
+    if (request_.setup.is_cluster) {
+      return init_error(
+          setup_.is_cluster
+              ? "--from keeps --cluster; leave it out"
+              : "--cluster changes the hash that places the keys, so an existing ring cannot get "
+                "it; start a new ring, and move the keys with 'kvferry copy'");
+    }
     if (request_.replaces_authority && !setup_.has_tls && !setup_.has_client_tls) {
       return init_error(fmt::format("the ring of {} uses no TLS, so it has no authority to replace",
                                     request_.from));
@@ -204,7 +212,7 @@ class RingInit {
   }
 
   base::Result<void> plan() {
-    auto nodes = plan_nodes(setup_.nodes, request_.removed, request_.added, kSetupHash);
+    auto nodes = plan_nodes(setup_.nodes, request_.removed, request_.added, setup_.hash());
     if (!nodes) {
       return nodes.error();
     }
@@ -225,7 +233,7 @@ class RingInit {
           "a user's rule cannot name a password file in '{}'; choose a path without spaces",
           setup_.home));
     }
-    const auto made = ring::Ring::make({.hash = kSetupHash}, setup_.nodes);
+    const auto made = ring::Ring::make({.hash = setup_.hash()}, setup_.nodes);
     if (!made) {
       return made.error();
     }
@@ -394,6 +402,12 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
         "A client that is set up for Sentinel finds a working node by itself. Give it the name "
         "'ring',\nand each host with the port of its sentinel_listen, such as {}.\n",
         *port);
+  }
+  if (setup.is_cluster) {
+    fmt::print(
+        "Give a Redis Cluster client the hosts with the port of their cluster_listen, such as "
+        "{}.\n",
+        peer_address_of(setup.nodes.front()).port + kClusterPortOffset);
   }
   if (setup.has_tls || setup.has_client_tls) {
     fmt::print("Keep {}/ca.key secret and off the hosts: it admits nodes to the ring.\n", out);

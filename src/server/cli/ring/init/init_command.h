@@ -12,10 +12,12 @@ namespace kvferry::cli {
 inline constexpr std::string_view kRingInitUsage =
     "usage: kvferry ring init [OPTION]... HOST[:PORT]:RACK:DATACENTER...\n"
     "Writes a directory of checked files for each host. Each rack holds one replica of every key.\n"
-    "PORT is for the other nodes (8101), and clients use the next three.\n"
+    "PORT is for the other nodes (8101), and clients use the next four.\n"
     "  --out DIR      where to write; it must be empty or new (ring)\n"
     "  --store KIND   durable (the default), managed, memory, redis[:PORT] or memcached[:PORT];\n"
     "                 with managed, each node runs Valkey or Redis, and has all data types\n"
+    "  --cluster      also serves Redis Cluster clients, whose capacity grows with the nodes;\n"
+    "                 it cannot be added later\n"
     "  --tls          makes an authority and certificates for TLS between the nodes\n"
     "  --client-tls   does the same for TLS from clients\n"
     "  --passwords    makes a password for clients, and one for the admin server\n"
@@ -23,7 +25,7 @@ inline constexpr std::string_view kRingInitUsage =
     "  --ordering-datacenter NAME\n"
     "                 the datacenter that orders updates (that of the first host)\n"
     "  --from DIR     keeps the nodes, options and secrets of an earlier run, and adds the hosts\n"
-    "  --remove HOST  with --from, drops a node; a new host of its rack takes its token\n"
+    "  --remove HOST  with --from, drops a node; a new host of its rack takes its tokens\n"
     "  --new-authority\n"
     "                 with --from, replaces the authority and keeps everything else\n";
 

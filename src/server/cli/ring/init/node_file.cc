@@ -62,7 +62,7 @@ class NodeFileText {
     return setting_line("datacenter", node_.datacenter) + setting_line("rack", node_.rack) +
            fmt::format("  tokens: '{}'\n", token_list(node_)) +
            setting_line("listen", public_listener(client_address_of(node_).port), "for clients") +
-           sentinel() +
+           sentinel() + cluster() +
            setting_line("dyn_listen", public_listener(peer_.port), "for the other nodes") +
            setting_line("stats_listen", local_address(kSetupConsolePort),
                         "for kvferry ring status; it has no password");
@@ -79,9 +79,8 @@ class NodeFileText {
   }
 
   std::string replication() const {
-    static_assert(kSetupHash == ring::KeyHash::Murmur);
-    return setting_line("hash", "murmur") + setting_line("hash_tag", "{}") +
-           setting_line("convergence", "on") +
+    return setting_line("hash", setup_.is_cluster ? "cluster_slot" : "murmur") +
+           setting_line("hash_tag", "{}") + setting_line("convergence", "on") +
            setting_line("ordering_datacenter", setup_.ordering_datacenter) +
            setting_line("read_consistency", "DC_QUORUM") +
            setting_line("write_consistency", "DC_QUORUM") +
@@ -124,6 +123,13 @@ class NodeFileText {
                        "to which Sentinel sends them");
     }
     return lines;
+  }
+
+  std::string cluster() const {
+    const auto port = static_cast<std::uint16_t>(peer_.port + kClusterPortOffset);
+    return setup_.is_cluster
+               ? setting_line("cluster_listen", public_listener(port), "for Redis Cluster clients")
+               : "";
   }
 
   std::string client_tls() const {

@@ -62,6 +62,9 @@ std::string_view find_address_problem(const ring::RingNode& node, const RingSetu
     return "a node needs this port for its peers and the next one for its clients, beside those of "
            "its store, admin server and console; choose another";
   }
+  if (setup.is_cluster && !setup.is_free_port(peer.port + kClusterPortOffset)) {
+    return "--cluster needs the fourth port after this one, which is not free; choose another";
+  }
   return {};
 }
 
@@ -151,6 +154,9 @@ base::Result<void> check_setup(const RingSetup& setup) {
                     "--ordering-datacenter",
                     setup.ordering_datacenter));
   }
+  if (setup.is_cluster && setup.store == SetupStore::Memcached) {
+    return setup_error("a ring of memcached servers has no Redis clients; leave out --cluster");
+  }
   if (setup.has_passwords && setup.store == SetupStore::Memcached) {
     return setup_error("memcached clients cannot log in to a ring; leave out --passwords");
   }
@@ -177,7 +183,9 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
   if (!survey.faults.empty()) {
     return setup_error(survey.faults.front());
   }
-  if (survey.options != ring::RingOptions{.hash = kSetupHash, .hash_tag = "{}"}) {
+  const bool is_cluster = survey.options.hash == ring::KeyHash::ClusterSlot;
+  if (survey.options !=
+      ring::RingOptions{.hash = RingSetup{.is_cluster = is_cluster}.hash(), .hash_tag = "{}"}) {
     return setup_error(
         fmt::format("{} has another hash, hash_tag or distribution than 'ring init' writes; plan "
                     "the change with 'kvferry ring --add', and edit the files yourself",
@@ -191,6 +199,7 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .ordering_datacenter = node.convergence.ordering_datacenter,
                   .store = setup_store_of(files.nodes.front()),
                   .store_port = node.store.port,
+                  .is_cluster = is_cluster,
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),

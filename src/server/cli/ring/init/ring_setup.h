@@ -25,8 +25,8 @@ inline constexpr std::string_view kPackageDataDirectory = "/var/lib/kvferry";
 inline constexpr std::uint16_t kSetupPeerPort = 8101;  // Of a host that is given without a port.
 inline constexpr std::uint16_t kSetupAdminPort = 9115;
 inline constexpr std::uint16_t kSetupConsolePort = 22222;
-/// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
-inline constexpr ring::KeyHash kSetupHash = ring::KeyHash::Murmur;
+/// `cluster_listen` has the peer port plus this.
+inline constexpr int kClusterPortOffset = 4;
 
 enum class SetupStore : std::uint8_t { Durable, Managed, Memory, Redis, Memcached };
 
@@ -39,6 +39,7 @@ struct RingSetup {
   /// of the Debian package. In a trial, each new node has a subdirectory of it.
   std::string home{};
   std::map<std::string, std::string> kept_directories{};  // Of a trial's earlier nodes, by host.
+  bool is_cluster = false;
   bool has_tls = false;
   bool has_client_tls = false;
   bool has_sentinel = true;      // It has no effect with memcached. Release 0.2.0 did not write it.
@@ -48,6 +49,10 @@ struct RingSetup {
   bool has_passwords = false;
   bool has_admin_token = false;  // It matters only without passwords, which include the token.
 
+  /// Equal ranges need a hash that also spreads keys that differ only in their last bytes.
+  ring::KeyHash hash() const {
+    return is_cluster ? ring::KeyHash::ClusterSlot : ring::KeyHash::Murmur;
+  }
   /// Whether the nodes have loopback addresses, and therefore share one machine.
   bool is_trial() const;
   /// Whether the port exists, and belongs neither to the store nor to the admin server or console.

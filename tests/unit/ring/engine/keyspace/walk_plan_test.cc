@@ -63,6 +63,47 @@ TEST(WalkPlan, StartsAgainForACursorOfAnotherIncarnationOrRing) {
   }
 }
 
+std::vector<const Range*> ranges_that_are(bool is_own, const Layout& layout) {
+  std::vector<const Range*> ranges;
+  for (const Range& range : layout.ranges()) {
+    if (range.is_own == is_own) {
+      ranges.push_back(&range);
+    }
+  }
+  return ranges;
+}
+
+TEST(WalkPlan, KeepsTheRangesOfItsCursorAndCoversAllIfThatIsOutdated) {
+  const auto layout = layout_for(3);
+  const std::vector<const Range*> own = ranges_that_are(true, *layout);
+  ASSERT_GT(own.size(), 1U);
+  WalkPlan plan(*layout, layout->ranges());
+  plan.narrow_in_cursor({own.front()});
+  const NodeId self = plan.range().owners.front().id;
+  plan.advance(self, incarnation_of(self), 77);
+
+  WalkPlan later(*layout, layout->ranges());
+  later.narrow_in_cursor({own.back()});
+  later.resume(plan.cursor().value(), incarnation_of);
+  EXPECT_EQ(later.range_count(), 1U);
+  EXPECT_EQ(&later.range(), own.front());
+  EXPECT_EQ(later.position(), plan.position());
+
+  const auto grown = layout_for(3, 10);
+  WalkPlan outdated(*grown, grown->ranges());
+  outdated.narrow_in_cursor(ranges_that_are(true, *grown));
+  outdated.resume(plan.cursor().value(), incarnation_of);
+  EXPECT_EQ(outdated.range_count(), grown->ranges().size());
+  EXPECT_EQ(outdated.position(), WalkPosition{});
+}
+
+TEST(WalkPlan, CoversAllRangesIfACursorCannotHoldTheWantedOnes) {
+  const auto layout = layout_for(0);
+  WalkPlan plan(*layout, layout->ranges());
+  plan.narrow_in_cursor(ranges_that_are(false, *layout));
+  EXPECT_EQ(plan.range_count(), layout->ranges().size());
+}
+
 TEST(WalkPlan, HasNoCursorForAStoreCursorThatDoesNotFit) {
   const auto layout = layout_for(0);
   WalkPlan plan(*layout, layout->ranges());
