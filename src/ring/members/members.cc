@@ -435,8 +435,7 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
       hello.add_flag(stage == EarlyCopyStage::Copying ? kCopiesEarlyFlag : kLacksRoomFlag);
     }
     if (hello.client_ports.cluster.port != 0) {
-      hello.format = kFlagsHelloFormat;
-      hello.flags = static_cast<std::uint8_t>(hello.flags.value_or(0) | kClusterPortFlag);
+      hello.add_flag(kClusterPortFlag);
       hello.cluster_port = hello.client_ports.cluster;
     }
   }

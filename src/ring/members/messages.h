@@ -33,7 +33,7 @@ inline constexpr std::uint8_t kFlagsHelloFormat = 3;
 inline constexpr std::uint8_t kReportsRolesFlag = 1;  // See ClientPorts::reports_roles.
 /// ClientPorts::cluster follows the flags. No earlier release has the hash of such a ring.
 inline constexpr std::uint8_t kClusterPortFlag = 2;
-inline constexpr std::uint8_t kProbesFlag = 0x20;     // The sender is about to add the receiver.
+inline constexpr std::uint8_t kProbesFlag = 0x20;  // The sender is about to add the receiver.
 /// A newcomer's EarlyCopyStage. An earlier release ignores these two, and adds it at once.
 inline constexpr std::uint8_t kCopiesEarlyFlag = 0x40;
 inline constexpr std::uint8_t kLacksRoomFlag = 0x80;

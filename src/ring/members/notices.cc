@@ -212,7 +212,7 @@ void Notices::add_proposals(std::vector<Notice>& notices) const {
     if (change.kind == Change::Kind::Add && !is_reported) {
       const std::string cause = changes_.obstacle(change);
       if (cause.empty() && changes_.awaits_copy(change)) {
-        notices.push_back(notice_of(Kind::Joining, name, change.address, kJoiningText));
+        notices.push_back(notice_of(Kind::Joining, change.entry, change.address, kJoiningText));
         continue;
       }
       notices.push_back(notice_of(

@@ -83,7 +83,9 @@ std::string change_preview_text(const convergence::OperatorCommand& command,
   if (command.kind == Kind::Add || command.kind == Kind::ForcedAdd) {
     return split_warning_text(command.seed, owners_in(before));
   }
-  return command.kind == Kind::Leave ? remaining_shares_text(before) : "";
+  return command.kind == Kind::Leave || command.kind == Kind::ForcedLeave
+             ? remaining_shares_text(before)
+             : "";
 }
 
 }  // namespace kvferry::cli
