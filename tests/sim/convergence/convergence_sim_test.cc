@@ -180,6 +180,16 @@ TEST_P(ConvergenceSim, ServesThroughOneDeathDuringAChangeOfMembers) {
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
+TEST(ConvergenceSimSeed, AQuickWipeRejoinsNoEarlierLog) {
+  Statistics statistics;
+  EXPECT_EQ(run_random_change(6179, statistics), "");
+}
+
+TEST(ConvergenceSimSeed, AMinorityWithoutALogConfirmsNoFlush) {
+  Statistics statistics;
+  EXPECT_EQ(run_random_flushes(6654, statistics), "");
+}
+
 TEST(ConvergenceSimSeed, DeterminesTheRun) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     Statistics first;

@@ -52,6 +52,7 @@ std::vector<std::string> keys_in(const LogWork& work) {
       }
     });
   }
+  keys.erase("");  // The stand-in of a read without keys may occur in several ranges at once.
   return {keys.begin(), keys.end()};
 }
 

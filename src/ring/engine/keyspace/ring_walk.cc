@@ -131,6 +131,13 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
         !std::ranges::all_of(candidates_, is_elsewhere)) {
       std::erase_if(candidates_, is_elsewhere);
     }
+    // For the same reason, a minority cannot prove that nothing is left to delete.
+    if (query_.kind == Kind::Flush && !directory_.is_on() &&
+        operation_.level != ring::Consistency::DcOne &&
+        !node_.peers.can_reach(plan_.range(),
+                               {only_datacenter(plan_.range().local_datacenter())})) {
+      candidates_.clear();
+    }
     // A store that refuses writes may be too far behind to catch up.
     std::ranges::stable_sort(candidates_, {}, [&](const Owner& owner) {
       return std::tuple(owner.id != at.replica, node_.peers.refuses_writes(owner.id),

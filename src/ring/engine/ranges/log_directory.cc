@@ -17,7 +17,13 @@ bool LogDirectory::has_followed_store() const {
 }
 
 bool LogDirectory::follow_store() {
-  return std::exchange(generation_, node_.state.generation()) != generation_;
+  if (has_followed_store()) {
+    return false;
+  }
+  // The old statuses would make this node and its peers rejoin a log from before a flush.
+  own_statuses_.clear();
+  generation_ = node_.state.generation();
+  return true;
 }
 
 const std::shared_ptr<const LogLayout>& LogDirectory::layout() const {
