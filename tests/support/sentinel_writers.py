@@ -16,7 +16,7 @@ def start_writer(name: str, folder, kind="sentinel", **variables) -> Process:
 
 
 def acknowledged(writer: Process) -> list:
-    assert writer.is_alive(), writer.output()[-2000:]
+    assert writer.is_alive(), "%s\n%s" % (writer.output()[-2000:], writer.child)
     return [line.split()[1] for line in writer.output().split("\n")[:-1] if line.startswith("acknowledged")]
 
 

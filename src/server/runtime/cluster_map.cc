@@ -65,12 +65,17 @@ std::vector<front::ClusterNode> cluster_nodes_of(const convergence::Report& repo
     if (primaries.contains(member.name) || !is_shown_as_replica(member)) {
       continue;
     }
-    const auto owned = std::ranges::find_if(report.cluster_ranges, [&](const auto& range) {
-      return primaries.contains(range.primary) &&
-             std::ranges::count(range.owners, member.name) != 0;
+    // It follows the primary of one of its own ranges, preferably one that has few replicas.
+    std::vector<std::size_t> candidates;
+    for (const convergence::ClusterRange& range : report.cluster_ranges) {
+      if (primaries.contains(range.primary) && std::ranges::count(range.owners, member.name) != 0) {
+        candidates.push_back(primaries.at(range.primary));
+      }
+    }
+    const auto chosen = std::ranges::min_element(candidates, {}, [&](std::size_t index) {
+      return std::ranges::count(nodes, std::optional(index), &front::ClusterNode::primary);
     });
-    nodes.emplace_back(cluster_node_of(member)).primary =
-        owned == report.cluster_ranges.end() ? 0 : primaries.at(owned->primary);
+    nodes.emplace_back(cluster_node_of(member)).primary = chosen == candidates.end() ? 0 : *chosen;
   }
   return nodes;
 }

@@ -112,6 +112,19 @@ def test_a_second_site_names_its_own_nodes_at_their_advertised_addresses(tmp_pat
         assert shown == {(first.peer_host.encode(), CLUSTER_PORT), (b"nat.example", 7105)}
 
 
+def test_each_primary_of_uneven_racks_has_a_replica_even_if_too_few_are_left(tmp_path, io):
+    def replicas():
+        assert len(primaries := ring.wait_cluster_primaries()) == 2
+        return [[node[0].decode() for node in each[3:]] for each in ring.ask_cluster_port(primaries[0], "CLUSTER", "SLOTS")]
+
+    with GrowingRing(tmp_path, io, "memory", [*LAYOUTS["one_range"], "a:dc1"], ["--cluster"]) as ring:
+        ring.start_all()
+        (first,), (second,) = replicas()
+        assert first != second
+        ring.take_down(next(node for node in ring.nodes if node.peer_host == first))
+        assert replicas() == [[second], [second]]
+
+
 def test_mistakes_get_an_error_that_says_what_to_do(tmp_path):
     init_ring(tmp_path / "plain", "127.0.0.1:a:dc1")
     assert "such as 8105" in init_ring(tmp_path / "cluster", "--cluster", "127.0.0.1:a:dc1")

@@ -205,7 +205,12 @@ void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   }
   reply.array(primaries.size());
   for (const auto& [run, primary] : primaries) {
-    const std::vector<std::size_t> shard = shard_of(nodes, primary);
+    std::vector<std::size_t> shard = shard_of(nodes, primary);
+    // phpredis crashes when a slot moves away from a primary that it knows without replicas, so
+    // such a primary borrows one. A ring lists its replicas last.
+    if (shard.size() == 1 && nodes.back().primary) {
+      shard.push_back(nodes.size() - 1);
+    }
     reply.array(2 + shard.size());
     reply.integer(run.first);
     reply.integer(run.second);
