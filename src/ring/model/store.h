@@ -229,6 +229,10 @@ class SyncListener {
   ~SyncListener() = default;
 };
 
+/// See LogWork::has_distant_followers.
+inline constexpr base::Millis kRestatedLifeMax{60'000};
+inline constexpr std::size_t kRestatedBytesMax = std::size_t{16} << 10;
+
 /// The steps and the hard state take effect together: no other operation, and no opening after a
 /// crash, finds only a part of them on one server. All views stay valid until the callback has run,
 /// or until the engine is destroyed, after which the store is destroyed at once.
@@ -250,6 +254,10 @@ struct LogWork {
   /// requests that need memory, and apply() exceeds the store's limit if it can.
   bool is_forced = false;
   bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
+  /// A follower cannot repeat the renewal of a key that has expired on the way, and a distant one
+  /// cannot afford to fetch it. With this, execute() gives such a renewal an effect with the whole
+  /// value, if the key had at most kRestatedLifeMax to live and has at most kRestatedBytesMax.
+  bool has_distant_followers = false;
   /// The smallest size limit of an item among the other nodes, or 0 if none is lower than this
   /// store's. execute() refuses a write above it, because a follower could not apply the entry.
   std::uint64_t peer_item_bytes_max = 0;

@@ -63,6 +63,7 @@ struct DividedWork {
             .steps = share.steps,
             .is_forced = true,
             .has_other_ranges = work.has_other_ranges,
+            .has_distant_followers = work.has_distant_followers,
             .peer_item_bytes_max = work.peer_item_bytes_max,
             .extra_time = work.extra_time};
   }

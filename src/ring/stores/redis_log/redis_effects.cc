@@ -366,13 +366,23 @@ void RedisEffects::derive_key_expiry() {
   if (expiry == kAbsent || command.has(Trait::SetsWithTtl)) {
     report_string(words.back(), expiry);
   } else if (command.id == Id::Restore || command.id == Id::RestoreAsking) {
-    const Decimal time(std::max<Expiry>(expiry, 0));
-    words_ = {"RESTORE", words[1], time.text(), words[3], "REPLACE", "ABSTTL"};
-    report_words(Effect::Kind::Overwrite);
-  } else if (expiry != effect_.keys.front().expiry) {
+    report_dump(words[3], expiry);
+  } else if (expiry == effect_.keys.front().expiry) {
+    return;
+  } else if (!resp::split_words(write_->restated, parts_) || parts_.size() != 4) {
     append_expiry_change(command_, words[1], expiry);
     report(Effect::Kind::Update, command_);
+  } else if (parts_[0] == "SET") {
+    report_string(parts_[2], expiry);
+  } else {
+    report_dump(parts_[3], expiry);
   }
+}
+
+void RedisEffects::report_dump(std::string_view dump, Expiry expiry) {
+  const Decimal time(std::max<Expiry>(expiry, 0));
+  words_ = {"RESTORE", write_->words[1], time.text(), dump, "REPLACE", "ABSTTL"};
+  report_words(Effect::Kind::Overwrite);
 }
 
 // The command keeps its conditions, because the fields of all replicas have equal expiry times.

@@ -61,6 +61,7 @@ struct RedisWrite {
   std::span<const EffectKey> keys{};  // From add_keys(), with their expiry but without versions.
   std::string_view reply{};
   std::string_view probe{};     // The reply to probe_for().
+  std::string_view restated{};  // The reply to lua/renewal.lua, if that has run.
   std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
   bool is_from_script = false;  // Lua has rounded the large integers in the reply.
   /// XREADGROUP may have added a consumer although it has found nothing, or SMOVE may have added to
@@ -118,6 +119,7 @@ class RedisEffects {
   void add_words(RedisWords words) { words_.insert(words_.end(), words.begin(), words.end()); }
   /// Reports that the only key now holds the string `value`, or nothing if `expiry` is kAbsent.
   void report_string(std::string_view value, Expiry expiry);
+  void report_dump(std::string_view dump, Expiry expiry);
   void report_words(Effect::Kind kind, std::string_view note = {});
   void report(Effect::Kind kind, std::string_view command = {}, std::string_view note = {});
 

@@ -75,6 +75,14 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
   link_.session.reserve([this] { begin(); });
 }
 
+Expiry RedisExecute::restates_before() const {
+  if (!work_.has_distant_followers) {
+    return 0;
+  }
+  return link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond) +
+         kRestatedLifeMax.count();
+}
+
 void RedisExecute::begin() {
   if (needs_libraries()) {
     listing_number_ = recorder_.catalog().begin_listing();
@@ -278,6 +286,7 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
   if (skips_counter_probes_ && link_.has_expiring_keys && is_counter(*request.command)) {
     uses.front().expiry = kUncertainExpiry;
   }
+  const std::string_view restated = request.probes_renewal ? replies.next() : "";
   const std::size_t probe_count = request.probes_additions ? uses.size() : 0;
   const auto take_probes = [&] {
     return std::exchange(replies.all, replies.all.subspan(probe_count)).first(probe_count);
@@ -296,6 +305,7 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
                      .keys = uses,
                      .reply = reply,
                      .probe = probe,
+                     .restated = restated,
                      .unix_ms = unix_ms_,
                      .may_have_added = !std::ranges::equal(probes_before, take_probes()) ||
                                        std::ranges::any_of(probes_before, is_redis_error)});

@@ -69,6 +69,7 @@ class RedisExecute : public RedisWork {
     bool wants_resp3 = false;
     std::uint32_t switches = 0;
     bool probes_keys = false;
+    bool probes_renewal = false;  // lua/renewal.lua follows the probe of its key.
     bool probes_additions = false;
     bool is_merged = false;  // It shares the command and the reply of the last one that was sent.
     RedisProbe probe = RedisProbe::None;
@@ -89,6 +90,9 @@ class RedisExecute : public RedisWork {
   /// Returns the element of `keys_` for a plain key, which is added if it is new.
   Key& key_of(std::uint32_t database, std::string_view key);
   std::string pending_field(const Request& request) const;
+
+  /// As in ScriptTerms, by the server's clock.
+  Expiry restates_before() const;
 
   // These compose the commands.
   void add_request(std::size_t step);

@@ -6,6 +6,7 @@
 #include "core/protocol/redis_commands/command_traits.h"
 #include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
+#include "ring/stores/redis_log/script_wrapper.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/strings/peer_limit.h"
 
@@ -29,6 +30,12 @@ constexpr std::string_view kDiscardedPrefix = "-EXECABORT Transaction discarded 
 bool is_sendable(RedisWords words) {
   return words.size() > 1 ||
          (words.size() == 1 && (redis::resolve(words).command->flags & redis::kNoScript) == 0);
+}
+
+bool only_renews(redis::CommandId id) {
+  using redis::Id;
+  return id == Id::Expire || id == Id::Pexpire || id == Id::Expireat || id == Id::Pexpireat ||
+         id == Id::Getex;
 }
 
 bool has_sort_patterns(RedisWords words) {
@@ -302,6 +309,13 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
     append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
   }
+  // Outside a transaction, the key could expire between the script and the command.
+  request.probes_renewal = work_.has_distant_followers && mode_ == Mode::Transaction &&
+                           aborts_ == 0 && request.probes_keys && only_renews(request.command->id);
+  if (request.probes_renewal) {
+    append_command(commands_.add(), {"EVAL", renewal_lua(), "1", words_of(request)[1],
+                                     Decimal(restates_before()).text()});
+  }
   add_addition_probes(request);
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
@@ -361,6 +375,7 @@ void RedisExecute::add_script_call(Request& request, std::uint64_t texts_before)
   const ScriptTerms terms{.mode = may_write ? "logged" : "read",
                           .database = request.database,
                           .tags = recorder_.tags(work_.has_other_ranges),
+                          .restates_before = restates_before(),
                           .field = field,
                           .prefix = pending_prefix_};
   if (sends_digest) {

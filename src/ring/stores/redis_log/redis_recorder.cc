@@ -80,7 +80,11 @@ void append_script_call(std::string& out, std::array<std::string_view, 2> head, 
   const Decimal database(terms.database);
   std::string rest = std::string(terms.field).append(terms.prefix);
   rest.resize(kPendingFieldBytes + kPendingPrefixBytes);
-  rest.append(database.text()).append(terms.may_list_keys ? "* " : " ").append(terms.tags);
+  rest.append(database.text());
+  if (terms.restates_before != 0) {
+    rest.append("<").append(Decimal(terms.restates_before).text());
+  }
+  rest.append(terms.may_list_keys ? "* " : " ").append(terms.tags);
   const std::array<std::string_view, 2> tail = {
       terms.mode == "logged" && terms.tags.empty() ? "free" : terms.mode, rest};
   const std::size_t tail_size = terms.mode.empty() ? 0 : tail.size();

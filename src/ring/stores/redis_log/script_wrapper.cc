@@ -159,6 +159,7 @@ LuaValues lua_constants() {
           {"K_PROBE_FIELD_EXPIRY", number(RedisProbe::FieldExpiry)},
           {"K_PROBE_LENGTH", number(RedisProbe::Length)},
           {"K_PROBE_NONE", number(RedisProbe::None)},
+          {"K_RESTATED_BYTES_MAX", number(kRestatedBytesMax)},
           {"K_RULE_CREATES", number(ExpiryRule::Creates)},
           {"K_RULE_FACTOR", number(kRuleFactor)},
           {"K_RULE_IRRELEVANT", number(ExpiryRule::Irrelevant)},
@@ -199,6 +200,17 @@ std::string_view loader_lua() noexcept {
   return kLoaderLua;
 }
 
+std::string_view renewal_lua() {
+  static const std::string kText = [] {
+    LuaValues values = lua_constants();
+    append_filled(values["K_RESTATE"], kRestateLua, values);
+    std::string text;
+    append_filled(text, kRenewalLua, values);
+    return text;
+  }();
+  return kText;
+}
+
 std::string_view shebang_in(std::string_view body) noexcept {
   return body.starts_with("#!") ? body.substr(0, body.find('\n')) : std::string_view();
 }
@@ -230,6 +242,7 @@ void set_wrapped_text(WrappedScript& script, std::string_view version_db) {
   values["K_VERSIONS"] = version_db;
   values["K_NAME"] = script.name;
   values["K_SOURCE"] = script.is_function ? "user_function" : "user_script";
+  append_filled(values["K_RESTATE"], kRestateLua, values);
   append_filled(values["K_INTERCEPT"], kInterceptLua, values);
   script.text = first_line;
   for (const std::string_view part : wrapper_parts(script, survey.is_reflective)) {

@@ -24,6 +24,7 @@ bool needs_no_key(std::string_view text) {
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
                                  Refusals refusals, ScriptSetting scripts)
     : work_(work),
+      restates_before_(work.has_distant_followers ? now_ms + kRestatedLifeMax.count() : 0),
       refusals_(std::move(refusals)),
       scripts_(std::move(scripts)),
       planner_(is_redis, now_ms) {
@@ -67,6 +68,11 @@ CommandPlan StringExecution::plan_command(const LogRequest& request, Items& item
   return planner_.plan(request.command, cas, is_write);
 }
 
+bool StringExecution::needs_value(const CommandPlan& plan) const {
+  return plan.change == CommandPlan::Change::Computes ||
+         (work_.has_distant_followers && plan.change == CommandPlan::Change::Touches);
+}
+
 void StringExecution::rehearse(const LogRequest& request, const CommandPlan& plan,
                                Items& items) const {
   if (!plan.error.empty()) {
@@ -78,7 +84,7 @@ void StringExecution::rehearse(const LogRequest& request, const CommandPlan& pla
   items.run(planner_.command(first_key_of(request)));
   for (const std::string_view key : request.keys) {
     if (plan.probes_after() && plan.writes(key)) {
-      items.probe(key, plan.change == CommandPlan::Change::Computes, plan.expiry);
+      items.probe(key, needs_value(plan), plan.expiry);
     }
   }
 }
@@ -123,10 +129,8 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
     if (!plan.writes(key)) {
       continue;
     }
-    const Probed after =
-        plan.probes_after()
-            ? items.probe(key, plan.change == CommandPlan::Change::Computes, plan.expiry)
-            : Probed{.expiry = plan.expiry};
+    const Probed after = plan.probes_after() ? items.probe(key, needs_value(plan), plan.expiry)
+                                             : Probed{.expiry = plan.expiry};
     effect_.kind = Effect::Kind::Overwrite;
     effect_.keys.front() = {.name = key, .expiry = before};
     effect_.command = request.command;
@@ -171,10 +175,14 @@ bool StringExecution::describe_change(const CommandPlan& plan, const Probed& aft
   if (after.expiry == key.expiry && (is_idle_edit || (plan.change == Touches && !has_won))) {
     return false;
   }
+  // An empty item of memcached may stand for a lease, which a `set` would end.
+  const bool restates = plan.change == Touches && !has_won && key.expiry >= 0 &&
+                        key.expiry < restates_before_ && after.bytes.size() <= kRestatedBytesMax &&
+                        (planner_.is_redis() || !after.bytes.empty());
   text_.clear();
   if (plan.change == Deletes || after.expiry == kAbsent) {
     dialect.append_delete(text_, key.name);
-  } else if (plan.change == Computes) {
+  } else if (plan.change == Computes || restates) {
     dialect.append_set(text_, key.name, after);
   } else if (plan.change == Stores) {
     dialect.append_set(text_, key.name,

@@ -55,6 +55,7 @@ class StringExecution {
 
  private:
   CommandPlan plan_command(const LogRequest& request, Items& items);
+  bool needs_value(const CommandPlan& plan) const;
   void record_script(const Cursor& at, std::string_view report, Items& items);
   /// These fill in `effect_`, whose key has its expiry from before. The first returns false if
   /// nothing has changed.
@@ -63,6 +64,7 @@ class StringExecution {
   void record_change(const Cursor& at, const TableEntry& entry, bool is_joined, Items& items);
 
   const LogWork work_;
+  const Expiry restates_before_;
   const Refusals refusals_;
   LoggedScripts scripts_;
   CommandPlanner planner_;

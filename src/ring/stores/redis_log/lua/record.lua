@@ -1,6 +1,6 @@
 -- `record` runs a write and adds it to `log` in the form of script_report.h. `written` has each written key, with its
 -- expiry if that is still known, and otherwise with true.
--- luacheck: read globals run, ignore 211 221 241
+-- luacheck: read globals restate run terms, ignore 211 221 241
 
 local keys = #KEYS < K_UNPACK_MAX / 2 and {unpack(KEYS)} or cmsgpack.unpack(cmsgpack.pack(KEYS))
 -- The log has room for its head and one write.
@@ -63,6 +63,15 @@ local function record(words, size, before, probe, ...)
       counts and probe_with(K_PROBE_FIELD_EXPIRY, words)}
   elseif probe ~= K_PROBE_NONE then
     found = probe_with(probe, words)
+  end
+  if probe == K_PROBE_EXPIRY_TIME and found and found ~= K_ABSENT then
+    local old = before
+    if type(old) == 'table' then old = old[2] end
+    if old and old >= 0 and old ~= found and old < tonumber(terms:match('^%d+<(%d+)', K_DATABASE_AT) or 0) then
+      K_RESTATE()
+      local restated = restate(words[2])
+      if restated then words, shown, bytes = restated, true, bytes + #restated[3] + #restated[4] end
+    end
   end
   log[count + 1], log[count + 2], log[count + 3], log[count + 4] = words, before, shown, found
   count = count + 4
