@@ -42,7 +42,8 @@ std::shared_ptr<PeerTable::Peer> PeerTable::connect(const NodePlan& plan, std::u
   if (!is_same_dc && plan.remote_rate != nullptr) {
     peer->node->throttle(loop_, plan.remote_rate);
   }
-  peer->audience = std::make_unique<Publisher::Audience>(publisher_, peer->node->target(false));
+  peer->audience = std::make_unique<Publisher::Audience>(publisher_, peer->node->target(false),
+                                                         is_same_dc ? "" : other.datacenter);
   peers_.push_back(peer);
   return peer;
 }

@@ -6,10 +6,17 @@
 
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/resp/reply_cursor.h"
 #include "proxy/fanout/redis_merge.h"
 #include "ring/dynomite/failure.h"
 
 namespace kvferry::ring {
+
+namespace {
+
+constexpr std::string_view kCountPatterns = "*2\r\n$6\r\nPUBSUB\r\n$6\r\nNUMPAT\r\n";
+
+}  // namespace
 
 call::Call& Publisher::Audience::make_call(const call::Origin& origin,
                                            const redis::Request& request) {
@@ -27,18 +34,52 @@ void Publisher::Audience::post(const call::Origin& origin, const redis::Request&
   }
 }
 
-void Publisher::Audience::keep_house() {
-  if (!is_fenced() || probe_ != nullptr) {
-    return;
-  }
-  const std::array<std::string_view, 2> words = {"PUBSUB", "NUMPAT"};
+void Publisher::Audience::ask(std::string_view bytes, const call::Call*& slot) {
+  std::vector<std::string_view> words;
+  resp::split_words(bytes, words);
   const redis::Request request{.command = *redis::resolve(words).command,
                                .args = words,
-                               .arg_count = words.size(),
-                               .bytes = "*2\r\n$6\r\nPUBSUB\r\n$6\r\nNUMPAT\r\n"};
+                               .arg_count = static_cast<std::uint32_t>(words.size()),
+                               .bytes = bytes};
   call::Call& call = make_call({.started = publisher_.loop_.now()}, request);
-  probe_ = &call;
+  slot = &call;
   target_.send(call, request);
+}
+
+void Publisher::Audience::keep_house() {
+  if (is_fenced() && probe_ == nullptr) {
+    ask(kCountPatterns, probe_);
+  } else if (!is_fenced() && !site_.empty()) {
+    take_census();
+  }
+}
+
+void Publisher::Audience::take_census() {
+  const base::SteadyTime now = publisher_.loop_.now();
+  if (now >= publisher_.census_until_) {
+    may_have_subscribers_ = true;
+  } else if (now >= next_census_at_ && census_ == decltype(census_){}) {
+    ask("*2\r\n$6\r\nPUBSUB\r\n$8\r\nCHANNELS\r\n", census_[0]);
+    ask("*2\r\n$6\r\nPUBSUB\r\n$13\r\nSHARDCHANNELS\r\n", census_[1]);
+    ask(kCountPatterns, census_[2]);
+  }
+}
+
+/// A node that does not answer has no subscriber that a publisher could count.
+void Publisher::Audience::note_subscribers(const call::Call& call, const call::ReplyPart& part) {
+  const base::SteadyTime now = publisher_.loop_.now();
+  auto* const asked = std::ranges::find(census_, &call);
+  const bool is_count = asked != census_.end() || part.bytes.starts_with(':');
+  if (is_count && !part.failure && part.bytes != ":0\r\n" && part.bytes != "*0\r\n") {
+    may_have_subscribers_ = true;
+    next_census_at_ = now + kCensusPause;
+  }
+  if (asked != census_.end() && part.is_last) {
+    *asked = nullptr;
+    if (census_ == decltype(census_){} && now >= next_census_at_) {
+      may_have_subscribers_ = false;
+    }
+  }
 }
 
 void Publisher::Audience::note_outcome(const call::Call& call, call::Failure failure) {
@@ -56,6 +97,9 @@ void Publisher::Audience::note_outcome(const call::Call& call, call::Failure fai
 call::Flow Publisher::Audience::on_reply(call::Call& call, const call::ReplyPart& part) {
   if (part.is_last) {
     note_outcome(call, part.failure);
+  }
+  if (!site_.empty()) {
+    note_subscribers(call, part);
   }
   if (!call.is_hidden) {
     publisher_.collect(*this, call, part);
@@ -77,8 +121,16 @@ void Publisher::send(call::Call& call, const redis::Request& request,
   round.merge = is_message ? redis::Merge::Sum : request.command.merge;
   round.deadline = loop_.now() + kPublishWaitMax;
   round.missing = 1;
+  census_until_ = is_message ? loop_.now() + kCensusTimeMax : census_until_;
+  const auto is_in_empty_site = [audiences](const Audience* audience) {
+    return !audience->may_have_subscribers_ &&
+           std::ranges::none_of(audiences, [audience](const Audience* other) {
+             return other->may_have_subscribers_ && !other->is_fenced() &&
+                    other->site_ == audience->site_;
+           });
+  };
   for (Audience* const audience : audiences) {
-    if (audience->is_late_ || audience->is_fenced()) {
+    if (audience->is_late_ || audience->is_fenced() || (is_message && is_in_empty_site(audience))) {
       audience->post(call.origin, request);
       continue;
     }

@@ -11,9 +11,13 @@
 // none. It may still have older messages to read from a closed connection, which newer ones must
 // not overtake.
 //
+// Nor does a message wait for another datacenter in which no node has reported a subscriber. While
+// this worker has publishers, it asks those nodes with PUBSUB, which every release answers.
+//
 // Threads: one worker.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -32,17 +36,23 @@ namespace kvferry::ring {
 
 inline constexpr base::Millis kPublishWaitMax{1'000};
 inline constexpr std::uint32_t kFenceProbes = 2;
+/// A worker asks other datacenters for subscribers until this long after its last message.
+inline constexpr base::Millis kCensusTimeMax{600'000};
+/// A node that has had a subscriber is not asked for this long, because it may have many channels.
+inline constexpr base::Millis kCensusPause{60'000};
 
 class Publisher {
  public:
   /// Lifetime: An audience must live until its target has answered every request.
   class Audience final : private call::ReplySink {
    public:
-    Audience(Publisher& publisher, call::Target& target) : publisher_(publisher), target_(target) {}
+    /// `site` is the datacenter of a peer, or empty if it is this node's.
+    Audience(Publisher& publisher, call::Target& target, std::string site = {})
+        : publisher_(publisher), target_(target), site_(std::move(site)) {}
 
     /// Sends `request`, and ignores its reply.
     void post(const call::Origin& origin, const redis::Request& request);
-    /// Probes a fenced audience. Call it about once a second.
+    /// Probes a fenced or distant audience. Call it about once a second.
     void keep_house();
 
    private:
@@ -50,11 +60,19 @@ class Publisher {
 
     bool is_fenced() const noexcept { return probes_left_ != 0; }
     call::Call& make_call(const call::Origin& origin, const redis::Request& request);
+    /// Sends a PUBSUB request, and keeps its call in `slot` until the reply has ended.
+    void ask(std::string_view bytes, const call::Call*& slot);
+    void take_census();
+    void note_subscribers(const call::Call& call, const call::ReplyPart& part);
     void note_outcome(const call::Call& call, call::Failure failure);
     call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
 
     Publisher& publisher_;
     call::Target& target_;
+    std::string site_;
+    std::array<const call::Call*, 3> census_{};  // For channels, shard channels and patterns.
+    base::SteadyTime next_census_at_{};
+    bool may_have_subscribers_ = true;
     const call::Call* probe_ = nullptr;
     std::uint32_t probes_left_ = 0;
     bool is_late_ = false;
@@ -89,6 +107,7 @@ class Publisher {
   base::ObjectPool<Round> pool_;
   SlotQueue<Round*> rounds_{0};  // A finished round is null, and is never the first.
   std::size_t unanswered_ = 0;
+  base::SteadyTime census_until_{};
   net::Timer timer_{net::Timer::Callback::to<&Publisher::on_timer>(this)};
 };
 
