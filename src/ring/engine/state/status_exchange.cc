@@ -280,6 +280,9 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
                              .has_versions = !status.state.complete.empty()})) {
     return std::nullopt;
   }
+  // A new node's file may name the datacenter that a failover has chosen, unlike this node's file.
+  const bool needs_ordering = status.log_phase && status.rules_hash != node_.rules_hash &&
+                              node_.settings.protocol >= kLogProtocol;
   // A node outside the list only needs the reply, to pass its clients' requests on.
   if (member != nullptr && sender != node_.self() &&
       (member->entry.standing != Standing::Left || !node_.members.list().exists())) {
@@ -289,10 +292,10 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
       on_peer_changed();
     }
   }
-  return compose(sender);
+  return compose(sender, needs_ordering);
 }
 
-Status StatusExchange::compose(NodeId receiver) {
+Status StatusExchange::compose(NodeId receiver, bool adds_log) {
   node_.clock_watch.check();
   const LocalState& local = node_.state;
   NodeStatus status{.clock = node_.clock.next(),
@@ -328,6 +331,9 @@ Status StatusExchange::compose(NodeId receiver) {
   }
   if (status.offers_tail && peer != nullptr && peer->offers_tail) {
     status.tail.emplace().doubt = local.doubt();
+  }
+  if (adds_log) {
+    status.log.emplace();
   }
   observer_.extend_status(receiver, status);
   node_.status_schedule.on_composed(receiver, status);

@@ -66,7 +66,8 @@ class StatusExchange final : public StatusSender {
  private:
   void on_peer_changed();
   void on_exchanged(NodeId id, bool was_stopping, Status* reply);
-  Status compose(NodeId receiver);
+  /// With `adds_log`, even a node that is no peer gets the LogStatus.
+  Status compose(NodeId receiver, bool adds_log = false);
   void absorb(NodeId sender, NodeStatus status);
   void note_incompatible(NodeId sender, NodeStatus status, Compatibility compatibility);
   void apply(const base::Result<Roster::Change>& change);

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <fmt/format.h>
 #include <optional>
+#include <ranges>
 #include <sys/stat.h>
 #include <thread>
 #include <utility>
@@ -199,7 +200,9 @@ class NodeSession {
       return give_up(is_refused ? kExitUnhealthy : kExitNoReport, sent.error().text());
     }
     if (command.kind == OperatorCommand::Kind::ForcedFailover) {
-      warn_of_loss(before);
+      forced_from_ = before.ordering.datacenter;
+      const auto status = client_.status();
+      warn_of_loss(status ? status->report.value_or(before) : before);
     }
     fmt::print("{}", change_warning_text(command, before));
     if (!request_.returns_at_once) {
@@ -220,10 +223,15 @@ class NodeSession {
                                        : force.refusal);
   }
 
-  void warn_of_loss(const convergence::Report& before) {
-    const auto status = client_.status();
-    const convergence::Report after = status ? status->report.value_or(before) : before;
-    fmt::print("{}", failover_loss_text(before.ordering.datacenter, after));
+  /// A forced failover may give a datacenter up only later, when its silence shows.
+  void warn_of_loss(const convergence::Report& report) {
+    if (!forced_from_.empty() && !report.ordering.without.empty()) {
+      std::string text = failover_loss_text(std::exchange(forced_from_, {}), report);
+      text.pop_back();
+      for (const auto line : std::views::split(text, '\n')) {
+        line_.print(std::string(line.begin(), line.end()));
+      }
+    }
   }
 
   int follow(JobTracker tracker) {
@@ -243,6 +251,7 @@ class NodeSession {
       if (!report) {
         return give_up(kExitNoReport, ring::kConvergenceOffText);
       }
+      warn_of_loss(*report);
       const JobTracker::Step step = tracker.observe(*report, now);
       if (step.state == JobTracker::State::Failed) {
         return give_up(kExitUnhealthy, step.text);
@@ -273,6 +282,7 @@ class NodeSession {
   const NodeRequest& request_;
   ConsoleClient& client_;
   ProgressLine line_;
+  std::string forced_from_;  // The datacenter that ordered before a forced failover.
   std::string blocked_by_;
 };
 

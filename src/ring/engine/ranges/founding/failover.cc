@@ -107,6 +107,7 @@ base::Result<void> Failover::start(const std::string& datacenter, bool is_forced
     return next.error();
   }
   if (datacenter == ordering().datacenter && find_awaited().empty()) {
+    is_forced_ = is_forced_ || is_forced;
     return {};
   }
   if (!next->abandoned.empty() && !is_forced) {
@@ -121,7 +122,18 @@ base::Result<void> Failover::start(const std::string& datacenter, bool is_forced
   }
   next->is_commanded = true;
   adopt(std::move(*next));
+  is_forced_ = is_forced;
   return {};
+}
+
+/// A datacenter that has just stopped still looks reachable, so a prompt command begins as a
+/// planned failover. The delay lets a datacenter that does run learn of it, and so lose nothing.
+void Failover::uphold_force() {
+  constexpr int kIntervalsToLearn = 3;
+  if (node_.environment.now() - adopted_at_ >= node_.settings.status_interval * kIntervalsToLearn &&
+      !find_awaited().empty()) {
+    static_cast<void>(start(std::string(ordering().datacenter), true));  // The next step retries.
+  }
 }
 
 void Failover::on_store_opened() {
@@ -171,6 +183,7 @@ void Failover::adopt(Ordering next) {
     adopted_at_ = node_.environment.now();
     known_since_.reset();
     follows_file_ = false;
+    is_forced_ = false;
     awaits_unordered_ = true;
     node_.log(next.abandoned.empty() ? base::LogLevel::Notice : base::LogLevel::Warning,
               "a failover has chosen the ordering datacenter",
@@ -205,6 +218,9 @@ void Failover::store() {
 void Failover::step() {
   if (follows_file_ && !node_.peers.is_settling() && do_files_agree()) {
     follow_file();
+  }
+  if (is_forced_ && ordering().stage == Ordering::Stage::Moving) {
+    uphold_force();
   }
   if (ordering().stage != Ordering::Stage::Complete && directory_.is_on()) {
     advance();
@@ -313,7 +329,9 @@ std::string Failover::obstacle() const {
     return {};
   }
   const std::vector<std::string> awaited = find_awaited();
-  if (awaited.empty() || node_.environment.now() - adopted_at_ < node_.settings.status_interval) {
+  const bool will_abandon = is_forced_ && std::ranges::count(awaited, ordering().datacenter) == 0;
+  if (awaited.empty() || will_abandon ||
+      node_.environment.now() - adopted_at_ < node_.settings.status_interval) {
     return {};
   }
   return fmt::format(

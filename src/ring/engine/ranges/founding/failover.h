@@ -69,6 +69,7 @@ class Failover {
   bool do_files_agree() const;
   void follow_file();
   void advance();
+  void uphold_force();
   bool awaits_unordered() const;
 
   NodeContext& node_;
@@ -77,6 +78,7 @@ class Failover {
   const AntiEntropy& anti_entropy_;
   const std::uint64_t other_rules_hash_;
   base::SteadyTime adopted_at_;
+  bool is_forced_ = false;  // An operator has forced the present failover on this node.
   std::optional<base::SteadyTime> known_since_;  // To a majority in each datacenter.
   bool follows_file_ = false;                    // The file has changed, and proposes a failover.
   bool awaits_unordered_ = false;

@@ -53,7 +53,8 @@ void ProtocolSwitch::extend(NodeId receiver, NodeStatus& status) const {
     return;
   }
   status.log_phase = is_binding() ? phase() : LogPhase::Off;
-  if (const Peer* const peer = node_.peers.find(receiver); peer != nullptr && peer->offers_logs) {
+  if (const Peer* const peer = node_.peers.find(receiver);
+      status.log || (peer != nullptr && peer->offers_logs)) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
                   .databases = node_.state.opening().databases,
