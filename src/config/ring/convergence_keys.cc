@@ -43,6 +43,12 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
              "makes a forced failover safe in a partition. At least 3s, and equal on all nodes; 0 "
              "lets it go on."},
      kConvergenceField<&ConvergenceOptions::ordering_lease>},
+    {{.name = "order_remote_writes",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "The leaders also order the quorum overwrites of other datacenters, such as `SET` and "
+             "`DEL`, which then take a round trip and fail during a cut. Set it on all nodes."},
+     kConvergenceField<&ConvergenceOptions::orders_remote_writes>},
     {{.name = "version_db",
       .type = ValueType::Int,
       .most = kInt32Max,

@@ -87,6 +87,14 @@ void check_ordering_lease(const NodeDraft& draft, Reader& reader) {
 
 void check_ordering(const NodeDraft& draft, Reader& reader) {
   check_ordering_lease(draft, reader);
+  if (const ring::ConvergenceOptions& options = draft.file.node.convergence;
+      options.orders_remote_writes && options.ordering_datacenter == ring::kLocalOrdering) {
+    constexpr std::string_view kKey = "order_remote_writes";
+    reader.note(
+        Severity::Warning, place_of(draft, kKey), kIdleKeyCode, kKey,
+        "'order_remote_writes' has no effect unless 'ordering_datacenter' names a datacenter",
+        "remove the key");
+  }
   const std::vector<std::string_view> datacenters = datacenters_of(draft.file.node);
   if (const Node::Entry* const entry = draft.node->find(kOrderingKey)) {
     check_ordering_name(*entry->value, draft.file.node, reader);

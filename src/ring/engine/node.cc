@@ -19,6 +19,7 @@
 #include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/ranges/log_transport.h"
+#include "ring/engine/ranges/replica/log_report.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/repair/anti_entropy.h"
 #include "ring/engine/repair/handover.h"
@@ -165,7 +166,9 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
                     .stage = early_copy.stage(),
                     .copied_segments = early_copy.progress().done,
                     .store_bytes = context.state.figures().bytes,
-                    .room_bytes = context.state.room_bytes().value_or(kAmpleRoom)};
+                    .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
+                    .is_only_behind = directory.is_only_behind(context.self()),
+                    .site_lags = own_site_lags(context, directory, logs)};
   }
 }
 

@@ -155,7 +155,8 @@ ring::ReplicaHealth health_of(const Node& node, NodeId id, std::uint32_t rack_co
   }
   const NodeState& state = is_self ? node.context.state.get() : status->state;
   const bool is_whole = is_self ? node.context.state.is_whole() : state.complete == state.owned;
-  if ((!is_whole || node.directory.is_copying(id)) && rack_count > kPullBeforeUseRacksMax) {
+  const bool is_mixture = node.directory.is_copying(id) && !node.directory.is_only_behind(id);
+  if ((!is_whole || is_mixture) && rack_count > kPullBeforeUseRacksMax) {
     return ring::ReplicaHealth::Missing;
   }
   return node.context.peers.refuses_writes(id) ? ring::ReplicaHealth::ReadOnly
@@ -227,7 +228,8 @@ OrderingReport report_ordering(const Node& node) {
                         .in_file = node.context.settings.options.ordering_datacenter,
                         .failovers = ordering.generation,
                         .is_moving = ordering.stage == Ordering::Stage::Moving,
-                        .is_fenced = node.fence.is_fenced()};
+                        .is_fenced = node.fence.is_fenced(),
+                        .followers = report_sites(node.context, node.directory, node.logs)};
   if (ordering.stage != Ordering::Stage::Complete) {
     report.without = ordering.abandoned;
   }
@@ -407,6 +409,7 @@ Routing routing_of(const Node& node) {
     const std::uint32_t datacenter = node.directory.layout()->datacenter;
     routing.log_datacenter = node.context.layout().datacenters()[datacenter].name;
     routing.is_in_log_datacenter = node.directory.layout()->is_local;
+    routing.orders_remote_writes = node.context.settings.options.orders_remote_writes;
     for (const ring::BucketType& bucket : node.context.buckets.all()) {
       if (node.directory.is_unlogged(bucket)) {
         routing.unlogged_buckets.push_back(bucket.name);

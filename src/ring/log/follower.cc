@@ -10,9 +10,6 @@ namespace kvferry::convergence::log {
 
 namespace {
 
-/// In a datacenter this small, the other replicas form no majority, so one that is copying must
-/// confirm entries too. It cannot lead, and with two voters no third one can.
-constexpr std::size_t kConfirmWhileCopyingRacksMax = 2;
 /// A voter that still follows after this many handover delays is too slow to get the range.
 constexpr int kHandoverDelaysMax = 2;
 
@@ -43,7 +40,11 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   leader_synced_ = std::max(leader_synced_, heartbeat.last.sequence);
   owes_reply_ = true;
   context_.outbox.send(context_.id(), news());
-  has_gap_ = has_gap_ || (stage_ != Stage::Joining && received_.sequence < heartbeat.sent);
+  if (stage_ != Stage::Joining && received_.sequence < heartbeat.sent) {
+    has_gap_ = true;
+    const bool can_name = context_.outbox.carries_protocol_6(context_.group.members[leader_].id);
+    gap_stream_ = can_name ? heartbeat.stream : 0;
+  }
   // A follower joins only a log that ends in the leader's own term. That log is later than any that
   // the follower may have to give up. An overtaken heartbeat describes an outdated log.
   if (heartbeat.last.term != heartbeat.term || (heartbeat_ && heartbeat.last < heartbeat_->last)) {
@@ -169,6 +170,7 @@ void Follower::join(const Heartbeat& heartbeat) {
   received_ = journal.tail().last();
   joined_ = journal.save();
   has_gap_ = reported_.wants_entries;
+  gap_stream_ = 0;
 }
 
 void Follower::step_copy(const Heartbeat& heartbeat) {
@@ -213,6 +215,7 @@ void Follower::on_stored(Work& work) {
       ahead_until_ = applied();
     }
     hold_own_answers(work);
+    send_receipts(work);
     note_commits();
     answer_own_clients();
     return;
@@ -256,6 +259,23 @@ void Follower::hold_own_answers(const Work& work) {
       held_answers_.push_back(
           {.sequence = entry.position.sequence,
            .answer = {.number = entry.submission.number, .replies = entry.replies}});
+    }
+  }
+}
+
+/// A receipt counts like a confirmation, so a replica that is copying gives none.
+void Follower::send_receipts(const Work& work) {
+  if (context_.group.is_voter(context_.self) || !is_in_step() ||
+      !context_.journal.is_stored(joined_)) {
+    return;
+  }
+  for (const Entry& done : work.entries) {
+    const Entry& entry = context_.journal.tail().at(done.position.sequence);
+    const auto [coordinator, number] = entry.submission;
+    if (entry.needs_other_datacenters && !entry.is_flush &&
+        context_.outbox.is_in_own_datacenter(coordinator) &&
+        context_.outbox.carries_protocol_6(coordinator)) {
+      context_.outbox.send(coordinator, Receipt{number, context_.id(), entry.replies});
     }
   }
 }
@@ -353,7 +373,8 @@ void Follower::report() {
                           .has_gap = std::exchange(has_gap_, false),
                           .confirms = has_joined && counts && context_.journal.is_stored(joined_),
                           .may_lead = is_in_step() && context_.may_lead,
-                          .discarded = context_.discarded};
+                          .discarded = context_.discarded,
+                          .gap_stream = std::exchange(gap_stream_, 0)};
   // The leader counts `stored`, which must never include an entry that has only been received.
   KVF_CHECK(progress.stored <= progress.received);
   const auto news_of = [](const Progress& one) {

@@ -69,6 +69,7 @@ class Follower {
   void step_copy(const Heartbeat& heartbeat);
   void hold_own_answers(const Work& work);
   void answer_own_clients();
+  void send_receipts(const Work& work);
   Sequence commit_limit() const;
   void note_commits();
   void report();
@@ -107,6 +108,7 @@ class Follower {
   Progress reported_;
   base::SteadyTime willing_since_{};  // When it began to report that it may lead.
   bool has_gap_ = false;
+  std::uint32_t gap_stream_ = 0;
   bool owes_reply_ = false;
 };
 

@@ -49,6 +49,9 @@ struct Group {
   std::size_t witnesses() const noexcept { return voters() - majority() + 1; }
 };
 
+/// In a datacenter this small, the other replicas form no majority, so one that is copying must
+/// confirm entries too. It cannot lead, and with two voters no third one can.
+inline constexpr std::size_t kConfirmWhileCopyingRacksMax = 2;
 /// A request fails after this time, even if the nodes are still making progress.
 inline constexpr base::Millis kBusyWaitMax{600'000};
 

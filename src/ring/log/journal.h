@@ -51,6 +51,7 @@ class Journal {
   /// It ends with the last entry that the store has applied. On a leader, that entry is ahead of
   /// the position while its fsync runs.
   Tail& tail() noexcept { return tail_; }
+  const Tail& tail() const noexcept { return tail_; }
 
   bool is_idle() const noexcept { return stage_ != Stage::Working; }
   bool is_reading() const noexcept { return !is_idle() && !work_.saves_hard_state; }

@@ -236,6 +236,10 @@ Leader::Waiter& Leader::await(const Submission& submission, Sequence sequence,
   if (!submission.is_read) {
     waiter.datacenters = submission.datacenters | own_datacenter();
     waiter.home = home_of(submission);
+    if (waiter.datacenters != own_datacenter() && waiter.home && !submission.is_flush) {
+      const Datacenters at_home = Datacenters{1} << context_.group.members[*waiter.home].datacenter;
+      waiter.owes_receipt = waiter.datacenters == (own_datacenter() | at_home);
+    }
     replicate(submission);
   } else {
     waiter.round = needs_round(submission) ? work_round_ : Round{};
@@ -334,8 +338,25 @@ bool Leader::is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed)
          is_stored(waiter);
 }
 
+/// The receipt vouches for every condition of an acknowledgement that concerns the voters. The
+/// Answer still follows, because receipts may be lost, and a copying member gives none.
+void Leader::try_receipt(Waiter& waiter, const Confirmed& confirmed) {
+  if (waiter.sequence > confirmed.sequence || waiter.sequence <= context_.discarded ||
+      !tracker_.is_stored_in(context_.group.ordering_datacenter, waiter.sequence)) {
+    return;
+  }
+  KVF_CHECK(std::popcount(waiter.datacenters) == 2);
+  waiter.owes_receipt = false;
+  if (context_.outbox.carries_protocol_6(waiter.id.coordinator)) {
+    context_.outbox.send(waiter.id.coordinator, Receipt{waiter.id.number, context_.id()});
+  }
+}
+
 bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {
   if (!is_safe_to_answer(waiter, confirmed) || awaits_home(waiter)) {
+    if (waiter.owes_receipt) {
+      try_receipt(waiter, confirmed);
+    }
     // The waiter expires once its coordinator has given up.
     return waiter.began <= context_.given_up_before();
   }

@@ -60,6 +60,7 @@ class Leader {
     Round round{};                // and this round confirmed.
     std::optional<MemberIndex> home{};
     bool home_answers = false;  // It is the coordinator, and takes the replies from the entry.
+    bool owes_receipt = false;
     Answer::Kind kind = Answer::Kind::Done;
     std::string replies{};
     base::SteadyTime began{};
@@ -100,6 +101,7 @@ class Leader {
   bool is_at_home(const Waiter& waiter) const;
   bool awaits_home(const Waiter& waiter) const;
   bool is_safe_to_answer(const Waiter& waiter, const Confirmed& confirmed) const;
+  void try_receipt(Waiter& waiter, const Confirmed& confirmed);
   /// Returns whether the waiter is finished, because it has its answer or has expired.
   bool try_answer(Waiter& waiter, const Confirmed& confirmed);
   void answer_waiters();

@@ -36,11 +36,15 @@ struct Heartbeat {
   Sequence stable = 0;     // All members have stored this entry.
   std::optional<Provenance> provenance{};  // It needs protocol 4.
   PendingFlush flush{};                    // As in HardState, at `last`.
+  /// With `sent`: how often the leader has begun to send this follower entries. It needs
+  /// protocol 6.
+  std::uint32_t stream = 0;
 
   static auto fields(auto& self) {
     return std::tuple_cat(std::tuple(WithExtra{self.term.value, self.flush}),
-                          std::tie(self.round, self.lineage, self.oldest, self.sent, self.last,
-                                   self.time, self.stable, self.provenance));
+                          std::tie(self.round, self.lineage, self.oldest),
+                          std::tuple(WithExtra{self.sent.value, self.stream}),
+                          std::tie(self.last, self.time, self.stable, self.provenance));
   }
 };
 
@@ -71,11 +75,14 @@ struct Progress {
   bool has_gap = false;        // Some entries that the leader has sent have not arrived.
   bool confirms = false;       // `round` and `stored` count for a majority.
   bool may_lead = false;
-  Sequence discarded = 0;  // As in Context.
+  Sequence discarded = 0;        // As in Context.
+  std::uint32_t gap_stream = 0;  // That of the heartbeat that has shown the gap, or 0.
 
   static auto fields(auto& self) {
-    return std::tie(self.term, self.round, self.received, self.stored, self.skipped,
-                    self.wants_entries, self.has_gap, self.confirms, self.may_lead, self.discarded);
+    return std::tuple_cat(std::tie(self.term, self.round),
+                          std::tuple(WithExtra{self.received.value, self.gap_stream}),
+                          std::tie(self.stored, self.skipped, self.wants_entries, self.has_gap,
+                                   self.confirms, self.may_lead, self.discarded));
   }
 };
 
@@ -264,11 +271,22 @@ struct ShortAppend {
   }
 };
 
+/// To a coordinator outside the ordering datacenter, which then need not wait for the Answer. From
+/// a member of its own datacenter, it says that the member has stored the submission's entry. From
+/// the leader, it says that the Answer waits only for such members. It needs protocol 6.
+struct Receipt {
+  std::uint64_t number = 0;  // Of the SubmissionId.
+  NodeId member = 0;
+  std::string replies{};  // The leader leaves them out.
+
+  static auto fields(auto& self) { return std::tie(self.number, self.member, self.replies); }
+};
+
 /// The index of an alternative is the first byte of its encoding.
 using Message =
     std::variant<Heartbeat, Append, Progress, LeaderTransfer, PositionRequest, PositionReply,
                  VoteRequest, Vote, TermRequest, TermReply, Submission, LeaderRequest, LeaderNews,
-                 Answer, Turn, Withdrawal, Busy, ShortAppend>;
+                 Answer, Turn, Withdrawal, Busy, ShortAppend, Receipt>;
 
 void append_message(std::string& out, const Message& message);
 /// Returns nothing for a malformed message. It does not look into requests, replies or effects.

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "ring/log/messages.h"
@@ -23,6 +24,16 @@ class Outbox {
   virtual const Grace& grace() const = 0;
   /// Whether a message that needs protocol 4 would reach `to` now.
   virtual bool carries_protocol_4(NodeId /*to*/) const { return false; }
+  virtual bool carries_protocol_6(NodeId /*to*/) const { return false; }
+  virtual bool is_in_own_datacenter(NodeId /*node*/) const { return false; }
+  /// Sends one copy to `relay`, which passes it on to `receivers`, and may be one of them. Those
+  /// that it cannot reach get their own copies.
+  virtual void send_through(NodeId /*relay*/, std::span<const NodeId> receivers,
+                            const Message& message) {
+    for (const NodeId to : receivers) {
+      send(to, message);
+    }
+  }
 
  protected:
   ~Outbox() = default;

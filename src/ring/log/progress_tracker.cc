@@ -9,7 +9,14 @@ namespace kvferry::convergence::log {
 
 ProgressTracker::ProgressTracker(Context& context)
     : context_(context),
-      followers_(context.group.members.size(), FollowerProgress{.heard_at = context.now}) {}
+      followers_(context.group.members.size(), FollowerProgress{.heard_at = context.now}) {
+  for (const Member& member : context.group.members) {
+    if (member.datacenter != context.group.ordering_datacenter &&
+        std::ranges::count(sites_, member.datacenter, &SiteFeed::datacenter) == 0) {
+      sites_.emplace_back(context, followers_, member.datacenter);
+    }
+  }
+}
 
 void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
   // The tracker ignores a report of entries or rounds that this leader has not made. It would
@@ -37,8 +44,13 @@ void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
     follower.confirmed_round = std::max(follower.confirmed_round, progress.round);
   }
   KVF_CHECK(follower.confirmed_round <= round_);
-  const bool starts_again = progress.has_gap || !follower.wants_entries;
-  context_.counters.log_gaps += progress.has_gap && follower.wants_entries ? 1 : 0;
+  // Each heartbeat behind a lost entry reports the gap. Only the first report rewinds the stream,
+  // because the others were made before the retransmission could arrive.
+  const bool has_new_gap =
+      progress.has_gap && (progress.gap_stream == 0 || progress.gap_stream == follower.stream);
+  const bool starts_again = has_new_gap || !follower.wants_entries;
+  context_.counters.log_gaps += has_new_gap && follower.wants_entries ? 1 : 0;
+  follower.stream += starts_again ? 1 : 0;
   follower.wants_entries = progress.wants_entries;
   follower.confirms = progress.confirms;
   follower.sent = starts_again ? progress.received : std::max(follower.sent, progress.received);
@@ -71,15 +83,24 @@ void ProgressTracker::step(Sequence committed) {
     wants_round_ = false;
     round_ = round_after(round_);
   }
+  for (SiteFeed& site : sites_) {
+    is_holding_back_ = site.step(committed, stable()) || is_holding_back_;
+  }
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
-    if (index != context_.self) {
+    if (index == context_.self) {
+      continue;
+    }
+    const Sequence last = context_.group.is_voter(index) ? last_for_voter(index) : committed;
+    if (context_.group.is_voter(index)) {
       // The window does not apply to a follower that has all committed entries. One that has
       // fetched a key waits for the later entries which that key contains, and if the window held
       // them back from a majority, those voters would all start to copy uncommitted writes. The
       // leader limits the uncommitted entries already.
       const bool has_window = committed == 0 || followers_[index].stored < committed;
-      const Sequence last = context_.group.is_voter(index) ? last_for_voter(index) : committed;
       replicate_to(index, followers_[index], last, has_window);
+    }
+    if (context_.now >= followers_[index].heartbeat_at) {
+      send_heartbeat(index, last);
     }
   }
 }
@@ -153,42 +174,34 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
     follower.fit_since.reset();
   }
   Append append{.term = context_.hard_state().term, .round = round_, .stable = stable()};
-  // Entries that no reply waits for are held back briefly, so that they share a message. That ends
-  // before the tail drops them, or the follower would have to copy.
-  const bool is_held = follower.awaited <= follower.sent && follower.sent < last &&
-                       now - follower.sent_at < tuning.spare_interval &&
-                       tail.bytes_after(follower.sent) < tuning.tail_bytes_max / 4;
+  const bool is_held = follower.is_held(context_, last);
   is_holding_back_ = is_holding_back_ || is_held;
-  const bool can_continue = follower.wants_entries && follower.sent >= tail.oldest();
+  const bool can_continue = follower.can_continue(tail);
   const auto is_window_full = [&] {
-    return has_window && tail.bytes_after(follower.stored) - tail.bytes_after(follower.sent) >=
-                             tuning.window_bytes_max;
+    return has_window && follower.bytes_under_way(tail) >= tuning.window_bytes_max;
   };
   while (!is_held && can_continue && follower.sent < last && !is_window_full()) {
     append.entries.push_back(tail.lend(++follower.sent));
     follower.sent_at = now;
   }
   const bool owes_round = std::exchange(follower.sent_round, round_) != round_;
-  const bool has_content =
-      !append.entries.empty() || (owes_round && context_.group.is_voter(index));
-  if (has_content || is_sync_news_due(follower)) {
+  if (!append.entries.empty() || owes_round || is_sync_news_due(follower)) {
     add_synced(index, append);
     Message message(std::move(append));
     context_.send(index, message);
     tail.take_back(std::get<Append>(message).entries);
   }
-  if (now >= follower.heartbeat_at) {
-    follower.heartbeat_at = now + tuning.heartbeat_interval;
-    follower.is_lagging =
-        follower.confirmed < std::exchange(follower.due, std::min(last, synced()));
-    // The heartbeat counts entries that are on their way as available, even if the tail has freed
-    // them. Otherwise the follower would start a needless copy.
-    send_heartbeat(index, can_continue ? std::min(tail.oldest(), follower.stored) : tail.oldest());
-  }
 }
 
-void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
-  const FollowerProgress& follower = followers_[index];
+void ProgressTracker::send_heartbeat(MemberIndex index, Sequence last) {
+  FollowerProgress& follower = followers_[index];
+  const Tail& tail = context_.journal.tail();
+  follower.heartbeat_at = context_.now + context_.tuning.heartbeat_interval;
+  follower.is_lagging = follower.confirmed < std::exchange(follower.due, std::min(last, synced()));
+  // The heartbeat counts entries that are on their way as available, even if the tail has freed
+  // them. Otherwise the follower would start a needless copy.
+  const Sequence oldest =
+      follower.can_continue(tail) ? std::min(tail.oldest(), follower.stored) : tail.oldest();
   Heartbeat heartbeat{.term = context_.hard_state().term,
                       .round = round_,
                       .lineage = context_.hard_state().lineage,
@@ -202,7 +215,14 @@ void ProgressTracker::send_heartbeat(MemberIndex index, Sequence oldest) {
   // Only a heartbeat that travels behind the entries can show that some were lost.
   if (follower.stored < follower.sent) {
     heartbeat.sent = follower.sent;
-    context_.send(index, heartbeat);
+    const Member& member = context_.group.members[index];
+    heartbeat.stream = context_.outbox.carries_protocol_6(member.id) ? follower.stream : 0;
+    const auto site = std::ranges::find(sites_, member.datacenter, &SiteFeed::datacenter);
+    if (site == sites_.end()) {
+      context_.send(index, heartbeat);
+    } else {
+      context_.outbox.send_through(site->relay(), {&member.id, 1}, heartbeat);
+    }
   }
 }
 

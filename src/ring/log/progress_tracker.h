@@ -9,40 +9,17 @@
 #include <vector>
 
 #include "ring/log/context.h"
+#include "ring/log/follower_progress.h"
+#include "ring/log/site_feed.h"
 
 namespace kvferry::convergence::log {
 
 class ProgressTracker {
  public:
-  /// What the leader has sent to one follower, and has learned from its Progress messages.
-  /// Invariant: stored <= sent <= the end of the log, which no other position exceeds either. After
-  /// a gap, `stored` may fall below `confirmed`, which never falls because commits rest on it.
-  struct FollowerProgress {
-    Sequence sent = 0;
-    Sequence stored = 0;     // Also by a follower that is copying.
-    Sequence confirmed = 0;  // It counts for majorities.
-    Sequence skipped = 0;    // As in Progress.
-    Sequence awaited = 0;    // The entries up to this one are sent without delay.
-    /// The follower was sent this entry before the leader had stored it, and has yet to learn that
-    /// the leader has. It is 0 for none.
-    Sequence unsynced = 0;
-    bool awaits_sync = false;  // It holds back the answers to its own clients until then.
-    base::SteadyTime sent_at{};
-    Round sent_round{};
-    Round confirmed_round{};
-    Sequence due = 0;  // The end of the log at the last heartbeat.
-    bool wants_entries = false;
-    bool confirms = false;    // As in its last Progress.
-    bool is_lagging = false;  // It had not confirmed `due` by the next heartbeat.
-    base::SteadyTime heard_at{};
-    base::SteadyTime heartbeat_at{};
-    /// Since when the follower has kept up, and been willing to lead.
-    std::optional<base::SteadyTime> fit_since{};
-  };
-
   explicit ProgressTracker(Context& context);
 
   const FollowerProgress& of(MemberIndex index) const { return followers_[index]; }
+  std::span<const SiteFeed> sites() const noexcept { return sites_; }
   void on_progress(MemberIndex from, const Progress& progress);
   /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
   /// `home`.
@@ -83,13 +60,15 @@ class ProgressTracker {
   bool is_sync_news_due(const FollowerProgress& follower);
   void add_synced(MemberIndex index, Append& append);
   void replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last, bool has_window);
-  void send_heartbeat(MemberIndex index, Sequence oldest);
+  /// `last` is the last entry that the follower may have.
+  void send_heartbeat(MemberIndex index, Sequence last);
   /// Returns the highest value that a majority of the voters has reached.
   template <typename Value>
   Value majority_of(Value FollowerProgress::* member, Value own) const;
 
   Context& context_;
   std::vector<FollowerProgress> followers_;  // By member index. The leader's own is unused.
+  std::vector<SiteFeed> sites_;              // The other datacenters.
   Round round_{};
   bool wants_round_ = false;
   bool is_holding_back_ = false;

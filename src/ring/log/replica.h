@@ -110,6 +110,10 @@ class Replica {
   /// On the leader, by member index, how many entries each member has yet to confirm. Otherwise
   /// empty.
   std::vector<std::uint64_t> lags() const;
+  /// The other datacenters, if it leads.
+  std::span<const SiteFeed> sites() const {
+    return leader_ ? leader_->tracker().sites() : std::span<const SiteFeed>();
+  }
 
  private:
   /// Passes a message of another member to the role that it is for.

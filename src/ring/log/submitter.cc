@@ -72,6 +72,36 @@ void Submitter::on_answer(Answer& answer, base::SteadyTime now) {
   }
 }
 
+/// The rule is that of Leader::try_answer(): the write must survive the loss of the ordering
+/// datacenter, and the client's next read must find it. All receipts concern the same entry,
+/// because they are given only for committed ones, and a retry never runs twice.
+void Submitter::on_receipt(const Receipt& receipt) {
+  const auto found = open_.find(receipt.number);
+  if (found == open_.end()) {
+    return;
+  }
+  Open& open = found->second;
+  const std::optional<MemberIndex> member = group_.find(receipt.member);
+  const std::optional<MemberIndex> home = group_.find(std::get<Submission>(open.message).home);
+  if (!member || !home) {
+    return;
+  }
+  const std::uint32_t datacenter = group_.members[*home].datacenter;
+  if (group_.is_voter(*member)) {
+    open.is_committed = true;
+  } else if (group_.members[*member].datacenter == datacenter &&
+             std::ranges::count(open.stored_on, receipt.member) == 0) {
+    open.stored_on.push_back(receipt.member);
+    if (member == home) {
+      open.replies = receipt.replies;
+    }
+  }
+  if (open.is_committed && open.replies && open.stored_on.size() > group_.size_of(datacenter) / 2) {
+    KVF_CHECK(datacenter != group_.ordering_datacenter);
+    finish(found, {.outcome = Outcome::Done, .replies = std::move(*open.replies)});
+  }
+}
+
 void Submitter::finish(OpenMap::iterator open, SubmissionResult result) {
   auto node = open_.extract(open);
   result.requests = std::move(std::get<Submission>(node.mapped().message).requests);

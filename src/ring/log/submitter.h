@@ -51,6 +51,7 @@ class Submitter {
               base::SteadyTime now);
   /// It takes the replies if the answer is for one of its submissions.
   void on_answer(Answer& answer, base::SteadyTime now);
+  void on_receipt(const Receipt& receipt);
   void on_news(const LeaderNews& news, base::SteadyTime now);
   /// `confirmed_term` is that of the own node's Replica, or 0 if there is none. The owner calls
   /// this as it does Replica::step().
@@ -89,6 +90,10 @@ class Submitter {
     unsigned store_losses = 0;
     std::string store_error{};
     bool was_too_old = false;
+    // What the receipts have shown.
+    bool is_committed = false;
+    std::vector<NodeId> stored_on{};
+    std::optional<std::string> replies{};  // From Submission::home.
   };
   using OpenMap = std::map<std::uint64_t, Open>;  // By the number of the submission.
 

@@ -27,6 +27,9 @@ class Tail {
   /// The entries after this one still have their effects.
   Sequence oldest() const noexcept { return std::max(base_.sequence, released_); }
   const Entry& at(Sequence sequence) const;
+  base::SteadyTime appended_at(Sequence sequence) const {
+    return slots_.at(sequence - base_.sequence - 1).appended_at;
+  }
   /// Moves an entry out, which saves a copy. The caller must take_back() all before any other
   /// change.
   Entry lend(Sequence sequence);

@@ -82,6 +82,14 @@ struct StatusTail {
 /// The room of a store that has no limit, or that evicts.
 inline constexpr std::uint64_t kAmpleRoom = ~std::uint64_t{0};
 
+/// The highest log::SiteFeed::lag() among the ranges that a node leads.
+struct SiteLag {
+  std::string datacenter{};
+  std::uint64_t lag_ms = 0;
+
+  static auto fields(auto& self) { return std::tie(self.datacenter, self.lag_ms); }
+};
+
 /// The fields that protocol 6 adds to a Status, with which the members prepare for one that leaves.
 struct StatusPlans {
   std::uint64_t departure = 0;   // It identifies the sender's plan to leave, or is 0.
@@ -90,10 +98,12 @@ struct StatusPlans {
   std::uint64_t copied_segments = 0;
   std::uint64_t store_bytes = 0;
   std::uint64_t room_bytes = kAmpleRoom;
+  bool is_only_behind = false;  // As in LogFacts.
+  std::vector<SiteLag> site_lags{};
 
   static auto fields(auto& self) {
     return std::tie(self.departure, self.copies_for, self.stage, self.copied_segments,
-                    self.store_bytes, self.room_bytes);
+                    self.store_bytes, self.room_bytes, self.is_only_behind, self.site_lags);
   }
 };
 
@@ -452,9 +462,13 @@ struct LogHeader {
   NodeId receiver = 0;         // Any other node passes the frame on to it.
   Stamp ballot{};              // Of the log's LogConfig.
   bool suspects_link = false;  // The receiver should answer through a third node too.
+  /// The next node gives each of these a frame of its own. It needs protocol 6.
+  std::vector<NodeId> more_receivers{};
 
   static auto fields(auto& self) {
-    return std::tie(self.sender, self.receiver, self.ballot, self.suspects_link);
+    return std::tuple_cat(std::tie(self.sender, self.receiver),
+                          std::tuple(WithExtra{self.ballot.time, self.more_receivers}),
+                          std::tie(self.ballot.origin, self.suspects_link));
   }
 };
 

@@ -157,13 +157,20 @@ struct ClusterRange {
   std::vector<std::string> owners{};
 };
 
+/// A datacenter that follows the ordering one.
+struct SiteReport {
+  std::string name{};
+  double lag_seconds = 0;  // The age of the oldest write that no majority of it has confirmed.
+};
+
 struct OrderingReport {
   std::string datacenter{};  // The `ordering_datacenter` in force.
   std::string in_file{};     // That of the reporting node's file.
   std::uint32_t failovers = 0;
   bool is_moving = false;
   bool is_fenced = false;  // The reporting node cannot tell whether there has been a failover.
-  std::vector<std::string> without{};  // The datacenters that are out since a forced failover.
+  std::vector<std::string> without{};   // The datacenters that are out since a forced failover.
+  std::vector<SiteReport> followers{};  // As far as a reachable leader reports them.
 };
 
 /// Something about one host that an operator should set right.

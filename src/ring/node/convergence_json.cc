@@ -132,6 +132,12 @@ void visit_fields(Visitor& visit, convergence::RangeReport& range) {
 }
 
 template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::SiteReport& site) {
+  visit("name", site.name);
+  visit("lag_seconds", site.lag_seconds);
+}
+
+template <typename Visitor>
 void visit_fields(Visitor& visit, convergence::OrderingReport& ordering) {
   visit("datacenter", ordering.datacenter);
   visit("in_file", ordering.in_file);
@@ -139,6 +145,7 @@ void visit_fields(Visitor& visit, convergence::OrderingReport& ordering) {
   visit("moving", ordering.is_moving);
   visit("fenced", ordering.is_fenced);
   visit("without", ordering.without);
+  visit.if_present("followers", ordering.followers);
 }
 
 template <typename Visitor>

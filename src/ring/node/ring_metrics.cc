@@ -178,6 +178,13 @@ constexpr auto kRangeReplicaMetrics = metric_table<RangeReplicaReport>(
          "Log entries that the replica has yet to confirm; absent without a leader"},
     });
 
+constexpr auto kSiteMetrics = metric_table<convergence::SiteReport>(
+    {.section = "Ring convergence", .labels = "datacenter"},
+    {
+        {field<&convergence::SiteReport::lag_seconds>, "", "kvferry_ring_datacenter_lag_seconds",
+         "Age of the oldest ordered write that no majority of the datacenter has confirmed"},
+    });
+
 constexpr auto kRingStoreMetrics = metric_table<StoreFigures>(
     {.section = "Ring convergence", .key = "ring_store"},
     {
@@ -417,6 +424,9 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
       }
     }
   }
+  for (const convergence::SiteReport& site : report.ordering.followers) {
+    model.add(kSiteMetrics, site, {site.name});
+  }
   model.add(kRingStoreMetrics, report.store);
   model.add(kConvergenceMetrics, report);
   model.add(kConvergenceCounters, report.counters);
@@ -425,7 +435,7 @@ void add_convergence_metrics(const Report& report, admin::MetricsModel& model) {
 void describe_metrics(admin::MetricsModel& model) {
   model.describe(kRingMetrics, kRingConnectionMetrics, kMissedWriteMetrics, kMissedNodeMetrics,
                  kGossipMetrics, kSeedMetrics, kPeerMetrics, kRangeMetrics, kRangeReplicaMetrics,
-                 kRingStoreMetrics, kConvergenceMetrics, kConvergenceCounters);
+                 kSiteMetrics, kRingStoreMetrics, kConvergenceMetrics, kConvergenceCounters);
 }
 
 }  // namespace kvferry::ring

@@ -132,7 +132,8 @@ ring::Path EnginePath::path_of(Operation::Kind kind, const ring::Quorum::Terms& 
   if (kind == Operation::Kind::Read && terms.level == ring::Consistency::DcOne) {
     return ring::Path::Nearest;
   }
-  return has_log(bucket) && needs_log(kind, terms.level, routing_.is_in_log_datacenter)
+  return has_log(bucket) && needs_log(kind, terms.level, routing_.is_in_log_datacenter,
+                                      routing_.orders_remote_writes)
              ? ring::Path::Log
              : ring::Path::Engine;
 }
@@ -229,8 +230,9 @@ void EnginePath::send(call::Call& call, const redis::Request& request, const rin
                             key_count * stride == request.args.size() - 1;
   // The other writes may have to run without a leader, which only overwrites can.
   const bool is_atomic =
-      is_logged && (!terms.is_write ||
-                    (routing_.is_in_log_datacenter && terms.level != ring::Consistency::DcOne));
+      is_logged &&
+      (!terms.is_write || ((routing_.is_in_log_datacenter || routing_.orders_remote_writes) &&
+                           terms.level != ring::Consistency::DcOne));
   EachKey each_key(*this, way);
   if (!is_divisible || is_atomic ||
       !fanout::RedisParts::start_each_key(calls_, call, request, each_key,

@@ -21,6 +21,7 @@ struct ConvergenceOptions {
   /// A datacenter's name or kLocalOrdering. It may be empty only in a ring of one datacenter.
   std::string ordering_datacenter{};
   base::Millis ordering_lease{0};  // 0 means that the ordering datacenter needs no other one.
+  bool orders_remote_writes = false;
   std::uint32_t version_db = 15;
   std::uint64_t version_memory_limit_bytes = 0;  // 0 means the store's own memory limit.
 

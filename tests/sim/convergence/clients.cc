@@ -64,7 +64,8 @@ std::vector<const Clients::Request*> Clients::send_batch(Machine& machine,
     Request& request = begin(machine, kind, level, std::move(command));
     all.push_back(&request);
     const bool is_logged =
-        !routing.log_datacenter.empty() && needs_log(kind, level, routing.is_in_log_datacenter);
+        !routing.log_datacenter.empty() &&
+        needs_log(kind, level, routing.is_in_log_datacenter, routing.orders_remote_writes);
     by_path.at(is_logged || is_routing_stale ? 1 : 0).push_back(&request);
   }
   for (const std::vector<Request*>& requests : by_path) {
@@ -171,7 +172,8 @@ bool Clients::is_serial(const Machine& machine, const Command& command, Consiste
   }
   return level != Consistency::DcOne &&
          needs_log(classify(command), level,
-                   machine.address.datacenter == cluster_.ordering_datacenter) &&
+                   machine.address.datacenter == cluster_.ordering_datacenter,
+                   cluster_.layout().settings.options.orders_remote_writes) &&
          cluster_.has_switched_to_logs() &&
          (steady_racks.size() > 1 ||
           (cluster_.changing_member == nullptr && std::ranges::all_of(voters, &Machine::is_whole)));

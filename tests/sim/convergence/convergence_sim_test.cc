@@ -177,6 +177,18 @@ TEST_P(ConvergenceSim, ServesThroughOneDeathDuringAChangeOfMembers) {
   }
 }
 
+TEST_P(ConvergenceSim, OrdersTheWritesOfTwoDistantSites) {
+  Statistics statistics;
+  const std::uint64_t passed = kvferry::sim::run_seeds(
+      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_random_sites(seed, statistics), ""); });
+  for (const std::string_view event :
+       {"cuts between the sites", "relays killed", "failovers", "renewals just before an expiry",
+        "requests checked for a serial order"}) {
+    std::cout << "  " << event << ": " << statistics[event] << "\n";
+    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Shards, ConvergenceSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 

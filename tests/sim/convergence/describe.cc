@@ -111,10 +111,10 @@ std::string printed_message(const std::string& name, bool is_reply, std::string_
 
 std::string printed_frame(std::string_view payload) {
   constexpr std::array kNames = {
-      "Heartbeat",     "Append",        "Progress",   "Handover",    "PositionRequest",
-      "PositionReply", "VoteRequest",   "Vote",       "TermRequest", "TermReply",
-      "Submission",    "LeaderRequest", "LeaderNews", "Answer",      "Turn",
-      "Withdrawal",    "Busy",          "ShortAppend"};
+      "Heartbeat",     "Append",        "Progress",    "Handover",    "PositionRequest",
+      "PositionReply", "VoteRequest",   "Vote",        "TermRequest", "TermReply",
+      "Submission",    "LeaderRequest", "LeaderNews",  "Answer",      "Turn",
+      "Withdrawal",    "Busy",          "ShortAppend", "Receipt"};
   static_assert(kNames.size() == std::variant_size_v<log::Message>);
   const std::optional<LogFrame> frame = parse_log_frame(payload);
   if (!frame) {

@@ -75,6 +75,21 @@ TEST_P(Failovers, APlannedOneFailsNoRequest) {
   }
 }
 
+TEST_P(Failovers, ARemoteUpdateTakesOneRoundTripAndSurvivesAForcedOne) {
+  constexpr Millis kOneWay{150};
+  TwoDatacenters stage(GetParam());
+  stage.ask(4, Kind::Append);
+  stage.cluster.fabric().set_distance(kOneWay, 1'000'000);
+  const base::SteadyTime began = stage.run.now();
+  stage.ask(4, Kind::Append);
+  EXPECT_LT(stage.run.now() - began, 3 * kOneWay);
+  stage.split();
+  stage.cluster.fabric().set_distance({}, 0);
+  ASSERT_TRUE(stage.fail_over(3));
+  EXPECT_TRUE(stage.acknowledges(5));
+  EXPECT_EQ(stage.heal_and_finish(), "");
+}
+
 TEST_P(Failovers, ARestartedDatacenterIsFenced) {
   TwoDatacenters stage(GetParam());
   stage.ask(3, Kind::Append);

@@ -63,6 +63,11 @@ Fabric::Connection& Fabric::connect(FakeNetwork& client, FakeNetwork& server, No
 
 void Fabric::route(Transmission& message, bool is_remote) {
   message.delay = run_.up_to(is_remote ? kRemoteLatencyMax : kLocalLatencyMax);
+  if (is_remote && site_rate_ != 0) {
+    site_busy_until_ = std::max(site_busy_until_, run_.now()) +
+                       base::Micros(1'000'000 * message.payload.size() / site_rate_);
+    message.delay += site_delay_ + std::chrono::ceil<base::Micros>(site_busy_until_ - run_.now());
+  }
   if (run_.chance(late_chance_)) {
     message.delay += run_.up_to(run_.chance(0.7) ? kLateMessageMax / 10 : kLateMessageMax);
   }

@@ -70,6 +70,11 @@ class Fabric {
   void throttle(std::size_t machine, std::size_t bytes_per_second) {
     rates_[machine] = bytes_per_second;
   }
+  /// Gives the link between the datacenters a further delay, and one bandwidth for all connections.
+  void set_distance(base::Micros delay, std::size_t bytes_per_second) noexcept {
+    site_delay_ = delay;
+    site_rate_ = bytes_per_second;
+  }
   void add_hook(std::function<void(Transmission&)> hook) { hooks_.push_back(std::move(hook)); }
 
  private:
@@ -110,6 +115,9 @@ class Fabric {
   std::vector<std::function<void(Transmission&)>> hooks_;
   std::map<std::size_t, std::size_t> rates_;  // By machine.
   base::SteadyTime busy_until_{};
+  base::Micros site_delay_{};
+  std::size_t site_rate_ = 0;
+  base::SteadyTime site_busy_until_{};
   double late_chance_ = 0;
   double break_chance_ = 0;
 };

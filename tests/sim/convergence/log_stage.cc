@@ -44,7 +44,11 @@ MemberIndex LogStage::seat_of(NodeId id) const {
 void LogStage::on_message(Transmission& message) {
   if (const std::optional<LogFrame> frame = message.log_frame()) {
     ballot_ = std::max(ballot_, frame->header.ballot);
-    const Sent sent{seat_of(frame->header.sender), seat_of(frame->header.receiver), frame->message};
+    // A frame for several receivers counts as one for its relay, which makes the others.
+    const NodeId receiver = frame->header.more_receivers.empty()
+                                ? frame->header.receiver
+                                : id_of(cluster.machine(message.to).node);
+    const Sent sent{seat_of(frame->header.sender), seat_of(receiver), frame->message};
     const bool is_rival =
         sent.is<log::VoteRequest>() && sent.from != only_candidate.value_or(sent.from);
     message.is_dropped =

@@ -300,6 +300,47 @@ class RandomRun {
     simulation_.stop_all();
   }
 
+  void play_sites() {
+    if (run_.chance(0.4)) {
+      cluster_.ordering_datacenter.reset();
+    }
+    simulation_.start_all();
+    simulation_.await_serving();
+    cluster_.fabric().set_distance(run_.up_to(Millis(15)),
+                                   run_.one_of<std::size_t>({2'000'000, 20'000'000}));
+    workload_.choose_mixture();
+    faults_ = {Fault::Scrub, any_fault_without_loss(run_)};
+    const Millis length(600);
+    if (run_.chance(0.4)) {
+      run_.world().after(run_.up_to(length / 2), [this, cut = run_.up_to(length / 2)] {
+        run_.count("cuts between the sites");
+        for (std::size_t pair = 0; pair < 9; ++pair) {
+          simulation_.faults().cut(cluster_.machine(pair / 3), cluster_.machine(3 + (pair % 3)),
+                                   cut);
+        }
+      });
+    }
+    cluster_.fabric().add_hook(
+        [this, left = 1 + run_.below(25)](const Transmission& message) mutable {
+          const std::optional<LogFrame> frame =
+              left != 0 && run_.now() < end_ ? message.log_frame() : std::nullopt;
+          if (frame && !frame->header.more_receivers.empty() && --left == 0) {
+            run_.count("relays killed");
+            run_.world().after(run_.up_to(message.delay * 2), [this, relay = message.to] {
+              cluster_.kill(cluster_.machine(relay), run_.chance(0.5));
+            });
+          }
+        });
+    disturb(length, 10);
+    // Both sites must serve while the relay is still away.
+    for (const std::size_t site : {0U, 1U}) {
+      await_write(simulation_.clients().keys().front(), site);
+    }
+    simulation_.start_all();
+    simulation_.settle();
+    simulation_.stop_all();
+  }
+
  private:
   void count_stage_of_change() {
     std::string_view stage = "deaths before or after the change";
@@ -313,15 +354,18 @@ class RandomRun {
     run_.count(stage);
   }
 
-  void await_write(const std::string& key) {
+  void await_write(const std::string& key, std::size_t datacenter = 0) {
     const Clients::Request* request = nullptr;
     simulation_.await(
         "a write of " + key + " without the dead node",
         [&] {
           if (request == nullptr || !(request->is_open() || request->has_succeeded())) {
-            request = simulation_.clients().send(cluster_.any_member(),
-                                                 {.kind = Command::Kind::Append, .keys = {key}},
-                                                 Consistency::DcQuorum);
+            Machine& machine = cluster_.any_member();
+            request = machine.address.datacenter != datacenter
+                          ? nullptr
+                          : simulation_.clients().send(
+                                machine, {.kind = Command::Kind::Append, .keys = {key}},
+                                Consistency::DcQuorum);
           }
           return request != nullptr && request->has_succeeded();
         },
@@ -722,6 +766,17 @@ std::string run_random_change(std::uint64_t seed, Statistics& statistics) {
     std::ranges::transform(keys, keys.begin(), name_in_database);
   }
   RandomRun(run, std::move(layout), keys).play_change(change);
+  return run.violation();
+}
+
+std::string run_random_sites(std::uint64_t seed, Statistics& statistics) {
+  Run run(seed, statistics);
+  Layout layout{.datacenters = {{1, 1, 1}, {1, 1, 1}}, .stores_reorder = run.chance(0.5)};
+  layout.settings.options.ordering_datacenter = "dc0";
+  layout.settings.options.orders_remote_writes = true;
+  shrink_some_limits(run, layout.settings.log);
+  const std::vector<std::string> keys = random_keys(run);
+  RandomRun(run, std::move(layout), keys).play_sites();
   return run.violation();
 }
 

@@ -37,6 +37,8 @@ std::string run_random_flushes(std::uint64_t seed, Statistics& statistics,
                                Safeguard removed = Safeguard::None);
 /// A node joins or leaves amid flushes, and any one node dies meanwhile and stays away.
 std::string run_random_change(std::uint64_t seed, Statistics& statistics);
+/// Two distant datacenters order all writes, through cuts, failovers and deaths of the relay.
+std::string run_random_sites(std::uint64_t seed, Statistics& statistics);
 /// As run_random(), with several nodes in each rack, so that most nodes rarely exchange a status.
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics);
 

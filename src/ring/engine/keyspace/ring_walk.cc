@@ -155,7 +155,7 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     }
     const LogLayout& logs = *directory_.layout();
     if (query_.kind == Kind::Elements) {
-      return needs_log(Operation::Kind::Read, operation_.level, logs.is_local);
+      return needs_log(Operation::Kind::Read, operation_.level, logs.is_local, false);
     }
     return !is_dc_one || directory_.has_majority(logs.ranges[range.index].voters) ||
            node_.peers.is_settling();

@@ -15,6 +15,9 @@ class LogFacts {
   virtual const std::string& ordering_datacenter() const = 0;
   /// Whether the member, or this node, is copying one of its ranges from a leader.
   virtual bool is_copying(NodeId id) const = 0;
+  /// Whether its data is at worst old, as during a cut, even while it copies. That holds outside
+  /// the ordering datacenter, where a replica receives only committed entries.
+  virtual bool is_only_behind(NodeId id) const = 0;
   /// Whether the ring has logs, and this node is no current replica of the one for `range`.
   virtual bool lags_behind_log(const Range& range) const = 0;
 

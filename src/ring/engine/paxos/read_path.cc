@@ -28,14 +28,19 @@ class NearestRead final : public ClientRequest {
 
  private:
   void attempt() override {
+    const Range& range = layout_->range_of(request_.keys.front());
     owners_.clear();
-    for (const Owner& owner : layout_->range_of(request_.keys.front()).owners) {
+    for (const Owner& owner : range.owners) {
       owners_.push_back(owner.id);
     }
     // A replica that refuses writes, copies or doubts its store may be wrong, so it is asked last.
-    std::ranges::stable_partition(owners_, [this](NodeId id) {
-      return !node_.peers.refuses_writes(id) && !logs_.is_copying(id) &&
-             !node_.peers.is_doubted(id);
+    // One that is only behind still comes before those of other datacenters.
+    std::ranges::stable_sort(owners_, {}, [&](NodeId id) {
+      const bool is_copying = logs_.is_copying(id);
+      const bool may_be_wrong = node_.peers.refuses_writes(id) || node_.peers.is_doubted(id) ||
+                                (is_copying && !logs_.is_only_behind(id));
+      return std::tuple(may_be_wrong, range.find(id)->datacenter != range.local_datacenter(),
+                        is_copying && !may_be_wrong);
     });
     next_ = 0;
     is_anyone_down_ = false;

@@ -158,6 +158,25 @@ bool LogDirectory::is_copying(NodeId id) const {
          });
 }
 
+bool LogDirectory::is_only_behind(NodeId id) const {
+  const NodeStatus* const status = node_.peers.status(id);
+  return id == node_.self() ? is_only_behind_
+                            : status != nullptr && status->plans && status->plans->is_only_behind;
+}
+
+bool LogDirectory::is_site_copying(const LogRange& range) const {
+  std::size_t racks = 0;
+  std::size_t current = 0;
+  for (const Owner& owner : range.members) {
+    if (owner.datacenter == range.range->local_datacenter()) {
+      const RangeStatus* const status = status_of(owner.id, range);
+      ++racks;
+      current += status != nullptr && status->is_current ? 1U : 0U;
+    }
+  }
+  return racks > log::kConfirmWhileCopyingRacksMax && 2 * current <= racks;
+}
+
 bool LogDirectory::lags_behind_log(const Range& range) const {
   if (!is_on()) {
     return false;

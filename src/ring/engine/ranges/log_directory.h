@@ -60,6 +60,10 @@ class LogDirectory final : public LogFacts {
   /// Whether a majority of `voters` is up and answers promptly.
   bool has_majority(std::span<const NodeId> voters) const;
   bool is_copying(NodeId id) const override;
+  bool is_only_behind(NodeId id) const override;
+  void set_only_behind(bool is_only_behind) noexcept { is_only_behind_ = is_only_behind; }
+  /// Whether so many of this datacenter's replicas are copying that it can confirm no entry.
+  bool is_site_copying(const LogRange& range) const;
   bool lags_behind_log(const Range& range) const override;
 
   /// What this node announces about its own ranges. Only RangeLogs changes it.
@@ -79,6 +83,7 @@ class LogDirectory final : public LogFacts {
   std::vector<RangeStatus> own_statuses_;
   std::map<std::uint64_t, NodeId> last_leaders_;  // By shape.
   std::uint64_t generation_ = 0;
+  bool is_only_behind_ = false;
 };
 
 }  // namespace kvferry::convergence

@@ -26,6 +26,7 @@ bool is_data(const log::Message& message) {
          std::holds_alternative<log::ShortAppend>(message) ||
          std::holds_alternative<log::Submission>(message) ||
          std::holds_alternative<log::Answer>(message) ||
+         std::holds_alternative<log::Receipt>(message) ||
          std::holds_alternative<log::Turn>(message) ||
          std::holds_alternative<log::Withdrawal>(message);
 }
@@ -104,7 +105,7 @@ std::optional<LogFrame> parse_log_frame(std::string_view payload) {
   if (!message || !std::visit([](const auto& body) { return has_sound_content(body); }, *message)) {
     return std::nullopt;
   }
-  return LogFrame{header, std::move(*message)};
+  return LogFrame{std::move(header), std::move(*message)};
 }
 
 LogTransport::LogTransport(NodeContext& node, const StatusExchange& status_exchange,
@@ -153,6 +154,16 @@ bool LogTransport::carries_protocol_4(NodeId to) const {
   return to == node_.self() || (offers_tail(node_, to) && offers_tail(node_, next_hop(to)));
 }
 
+bool LogTransport::carries_protocol_6(NodeId to) const {
+  return node_.peers.offers_protocol_6(to) &&
+         (to == node_.self() || node_.peers.offers_protocol_6(next_hop(to)));
+}
+
+bool LogTransport::reaches(NodeId relay, NodeId to) const {
+  const NodeStatus* const status = node_.peers.status(relay);
+  return status != nullptr && status->log && std::ranges::count(status->log->unreached, to) == 0;
+}
+
 /// Returns `to` itself, a member that can relay a message to it, or 0 if there is neither.
 NodeId LogTransport::next_hop(NodeId to) const {
   if (is_prompt(to) && !suspected_until_.contains(to)) {
@@ -160,10 +171,7 @@ NodeId LogTransport::next_hop(NodeId to) const {
   }
   NodeId hop = node_.peers.is_up(to) ? to : NodeId();
   for (const NodeId id : node_.roster.others()) {
-    const NodeStatus* const status = node_.peers.status(id);
-    const bool reaches_receiver =
-        status != nullptr && status->log && std::ranges::count(status->log->unreached, to) == 0;
-    if (id != to && reaches_receiver && is_prompt(id)) {
+    if (id != to && reaches(id, to) && is_prompt(id)) {
       hop = id;
       if (node_.peers.find(id)->is_local) {
         break;
@@ -188,20 +196,76 @@ void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& mess
   }
   node_.status_schedule.watch(hop);
   header.suspects_link = hop != to && !is_prompt(to);
-  bytes_.clear();
-  Encoder(bytes_).put(header);
   const std::optional<log::Message> plain =
       lacks_tail(node_, hop) || (hop != to && lacks_tail(node_, to)) ? without_provenance(message)
                                                                      : std::nullopt;
-  log::append_message(bytes_, plain ? *plain : message);
+  encode_frame(header, plain ? *plain : message);
   const auto* const submission = std::get_if<log::Submission>(&message);
   if ((hop == 0 || !node_.network.post(hop, channel, bytes_)) && submission != nullptr) {
     send(ballot, node_.self(),
          log::Answer{.number = submission->id.number, .kind = log::Answer::Kind::Refused});
   }
+  trim_buffer();
+}
+
+void LogTransport::encode_frame(const LogHeader& header, const log::Message& message) {
+  bytes_.clear();
+  Encoder(bytes_).put(header);
+  log::append_message(bytes_, message);
+}
+
+void LogTransport::trim_buffer() {
   if (bytes_.capacity() > kFrameBytesKept) {
     std::string().swap(bytes_);
   }
+}
+
+void LogTransport::send_through(const Stamp& ballot, NodeId relay,
+                                std::span<const NodeId> receivers, const log::Message& message) {
+  // A crowded link delays statuses too, and a copy for each receiver would only crowd it more.
+  constexpr int kLateIntervalsMax = 3;
+  const base::SteadyTime now = node_.environment.now();
+  const bool can_relay = node_.peers.offers_protocol_6(relay) && node_.peers.is_up(relay) &&
+                         now - node_.peers.find(relay)->asked_at.value_or(now) <=
+                             node_.settings.status_interval * kLateIntervalsMax;
+  LogHeader header{.sender = node_.self(), .ballot = ballot};
+  for (const NodeId to : receivers) {
+    if (!can_relay || !reaches(relay, to) || !node_.peers.offers_protocol_6(to)) {
+      send(ballot, to, message);
+    } else if (header.receiver == 0) {
+      header.receiver = to;
+    } else {
+      header.more_receivers.push_back(to);
+    }
+  }
+  if (header.receiver != 0) {
+    node_.status_schedule.watch(relay);
+    encode_frame(header, message);
+    node_.network.post(relay, Channel::Requests, bytes_);
+    trim_buffer();
+  }
+}
+
+void LogTransport::pass_on(NodeId to, const log::Message& message, std::string_view payload) {
+  if (is_prompt(to)) {
+    node_.status_schedule.watch(to);
+    node_.network.post(to, is_data(message) ? Channel::Requests : Channel::Control, payload);
+  }
+}
+
+bool LogTransport::fan_out(LogFrame& frame) {
+  std::vector<NodeId> receivers = std::exchange(frame.header.more_receivers, {});
+  receivers.push_back(frame.header.receiver);
+  for (const NodeId id : node_.roster.others()) {
+    if (std::ranges::count(receivers, id) != 0) {
+      frame.header.receiver = id;
+      encode_frame(frame.header, frame.message);
+      pass_on(id, frame.message, bytes_);
+    }
+  }
+  trim_buffer();
+  frame.header.receiver = node_.self();
+  return std::ranges::count(receivers, node_.self()) != 0;
 }
 
 void LogTransport::on_post(std::string_view payload) {
@@ -211,12 +275,11 @@ void LogTransport::on_post(std::string_view payload) {
     return;
   }
   const LogHeader& header = frame->header;
+  if (!header.more_receivers.empty() && !fan_out(*frame)) {
+    return;
+  }
   if (header.receiver != node_.self()) {
-    if (is_prompt(header.receiver)) {
-      node_.status_schedule.watch(header.receiver);
-      node_.network.post(header.receiver,
-                         is_data(frame->message) ? Channel::Requests : Channel::Control, payload);
-    }
+    pass_on(header.receiver, frame->message, payload);
   } else if (directory_.is_on() && node_.roster.find(header.sender) != nullptr) {
     if (header.suspects_link) {
       suspected_until_[header.sender] =
@@ -257,6 +320,7 @@ bool LogTransport::complete(LogFrame& frame) {
 void LogTransport::deliver(LogFrame frame) {
   const Stamp& ballot = frame.header.ballot;
   if (std::holds_alternative<log::Answer>(frame.message) ||
+      std::holds_alternative<log::Receipt>(frame.message) ||
       std::holds_alternative<log::LeaderNews>(frame.message)) {
     coordinator_.on_message(ballot, std::move(frame.message));
   } else if (const auto* const busy = std::get_if<log::Busy>(&frame.message)) {

@@ -42,6 +42,9 @@ class LogTransport {
   /// `to` may be this node, which receives the message later.
   void send(const Stamp& ballot, NodeId to, const log::Message& message,
             Channel channel = Channel::Requests);
+  /// As in log::Outbox.
+  void send_through(const Stamp& ballot, NodeId relay, std::span<const NodeId> receivers,
+                    const log::Message& message);
   void on_post(std::string_view payload);
   /// Tells the peers that this node may pause for a large message, and runs `handle` once the
   /// notice has left. A fast link delivers such a message between two ticks.
@@ -57,6 +60,7 @@ class LogTransport {
   bool is_reachable() const;
   /// Whether this node, `to` and any relay between them offer protocol 4.
   bool carries_protocol_4(NodeId to) const;
+  bool carries_protocol_6(NodeId to) const;
 
  private:
   bool is_prompt(NodeId id) const;
@@ -64,6 +68,13 @@ class LogTransport {
   void review_links();
   void announce_busy(std::size_t arriving_bytes);
   void keep_ticking();
+  bool reaches(NodeId relay, NodeId to) const;
+  void pass_on(NodeId to, const log::Message& message, std::string_view payload);
+  /// Passes a frame on to all its other receivers. Returns whether it is for this node too.
+  bool fan_out(LogFrame& frame);
+  /// Fills `bytes_`.
+  void encode_frame(const LogHeader& header, const log::Message& message);
+  void trim_buffer();
   NodeId next_hop(NodeId to) const;
   /// Turns a ShortAppend into an Append. Returns false if the frame must be dropped instead.
   bool complete(LogFrame& frame);

@@ -18,9 +18,9 @@ namespace {
 /// While a purge is urgent, a node starts at most this many rounds with a partner per status
 /// interval.
 constexpr int kUrgentRoundsPerStatus = 4;
-/// A recovering partner is still compared this often, so that a long recovery raises no alert about
+/// A recovering or lagging partner is still compared this often, so that it raises no alert about
 /// the age of the last round.
-constexpr base::Seconds kRecoveringRoundPauseMax{120};
+constexpr base::Seconds kRoundPauseMax{120};
 
 }  // namespace
 
@@ -84,11 +84,12 @@ void AntiEntropy::step() {
   const base::SteadyTime now = node_.environment.now();
   std::optional<std::pair<base::SteadyTime, NodeId>> next;
   for (const NodeId partner : node_.layout().partners()) {
-    const Schedule& schedule = schedules_[partner];
+    Schedule& schedule = schedules_[partner];
     const bool is_due = schedule.due <= now && schedule.retry.is_due(now);
     const bool is_earliest = !next || schedule.due < next->first;
     const NodeStatus* const status = node_.peers.in_step(partner);
-    if (is_due && is_earliest && status != nullptr && !is_left_out(*status, schedule)) {
+    if (is_due && is_earliest && status != nullptr && !is_left_out(*status, schedule) &&
+        !awaits_log(partner, *status, schedule)) {
       next = {schedule.due, partner};
     }
   }
@@ -107,13 +108,29 @@ bool AntiEntropy::is_left_out(const NodeStatus& partner, const Schedule& schedul
   if (is_first || follows_failover || schedule.is_requested) {
     return false;
   }
-  if (!schedule.synced_at ||
-      node_.environment.now() - *schedule.synced_at >= kRecoveringRoundPauseMax) {
+  if (!schedule.synced_at || node_.environment.now() - *schedule.synced_at >= kRoundPauseMax) {
     return false;
   }
   // A recovering replica also takes unordered writes, and may be the only one that has them.
   const bool may_have_news = !partner.log || partner.log->latest_unordered > schedule.synced.time;
   return !may_have_news && !partner.state.complete.overlaps(node_.layout().owned());
+}
+
+/// Whether a round across datacenters can wait until the log has caught up. It would list the keys
+/// that are on their way, over the very link that is too slow for them.
+bool AntiEntropy::awaits_log(NodeId partner, const NodeStatus& status, Schedule& schedule) {
+  if (node_.peers.at(partner).is_local || schedule.is_requested || !status.log ||
+      pressure_.is_urgent()) {
+    return false;
+  }
+  // The unordered writes from the time of a cut should arrive before updates undo them.
+  if (!schedule.is_compared && status.log->latest_unordered > schedule.synced.time) {
+    return false;
+  }
+  const base::SteadyTime now = node_.environment.now();
+  schedule.awaits_log_since = schedule.awaits_log_since.value_or(now);
+  return now - *schedule.awaits_log_since < kRoundPauseMax &&
+         std::max(logs_.site_lag_of(partner), logs_.site_lag_of(node_.self())) > kSecondLookDelay;
 }
 
 base::Millis AntiEntropy::round_interval() const {
@@ -127,6 +144,7 @@ void AntiEntropy::start_round(NodeId peer) {
   round_ = {};
   const base::SteadyTime began = node_.environment.now();
   Schedule& schedule = schedules_[peer];
+  schedule.awaits_log_since.reset();
   schedule.due = began + round_interval();
   node_.environment.after(round_interval(), [this] { node_.wake_for_routine(); });
   RoundOptions options;

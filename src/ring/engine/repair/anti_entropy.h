@@ -54,11 +54,13 @@ class AntiEntropy {
     RetryTimer retry{};
     Stamp synced{};  // The start of the last complete round in this ring and generation.
     std::optional<base::SteadyTime> synced_at{};
+    std::optional<base::SteadyTime> awaits_log_since{};
     bool is_requested = false;
     bool is_compared = false;
   };
 
   base::Millis round_interval() const;
+  bool awaits_log(NodeId partner, const NodeStatus& status, Schedule& schedule);
   bool is_left_out(const NodeStatus& partner, const Schedule& schedule) const;
   void start_round(NodeId peer);
   void finish_pass();

@@ -35,6 +35,8 @@ class LocalLogs {
   virtual bool has_logs() const = 0;
   /// Whether each own range has a leader, and this node has all but its latest entries.
   virtual bool are_up_to_date() const = 0;
+  /// Returns how far the member's datacenter is behind the ordering one, or 0 if that is unknown.
+  virtual base::Millis site_lag_of(NodeId id) const = 0;
   /// Whether this node leads that log in that term.
   virtual bool leads(const LeaderTerm& term) const = 0;
   /// Whether the owner is a current replica of the range's log, and that log has all entries that

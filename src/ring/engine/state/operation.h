@@ -106,12 +106,14 @@ std::vector<OperationResult> unpack_results(const BatchResult& result);
 
 /// Whether a range's log serves such a request. The others need no leader.
 constexpr bool needs_log(Operation::Kind kind, ring::Consistency level,
-                         bool is_in_ordering_datacenter) noexcept {
+                         bool is_in_ordering_datacenter, bool orders_remote_writes) noexcept {
   if (kind == Operation::Kind::Read && level == ring::Consistency::DcOne) {
     return false;
   }
   return is_in_ordering_datacenter || kind == Operation::Kind::Update ||
-         level == ring::Consistency::DcEachSafeQuorum;
+         level == ring::Consistency::DcEachSafeQuorum ||
+         (orders_remote_writes && kind == Operation::Kind::Overwrite &&
+          level != ring::Consistency::DcOne);
 }
 
 }  // namespace kvferry::convergence

@@ -64,6 +64,7 @@ struct Routing {
   /// which needs_log() holds, unless a key's bucket type is among `unlogged_buckets`.
   std::string log_datacenter{};
   bool is_in_log_datacenter = false;
+  bool orders_remote_writes = false;
   std::vector<std::string> unlogged_buckets{};  // Another datacenter orders their keys.
   DatabaseLimits databases{};                   // What all members can hold. It needs protocol 2.
 

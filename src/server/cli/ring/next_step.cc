@@ -151,6 +151,22 @@ class StepFinder {
     return {};
   }
 
+  /// Whether so many replicas of some range are down there that a plain `remove` is refused.
+  bool has_lost_majority(const std::string& datacenter) const {
+    return std::ranges::any_of(report_.ranges, [&](const convergence::RangeReport& range) {
+      std::size_t racks = 0;
+      std::size_t up = 0;
+      for (const convergence::RangeReplicaReport& replica : range.replicas) {
+        const auto member = std::ranges::find(report_.members, replica.name, &MemberReport::name);
+        if (datacenter_of(replica.name) == datacenter && member != report_.members.end()) {
+          ++racks;
+          up += member->condition == Condition::Down ? 0U : 1U;
+        }
+      }
+      return racks > 2 ? 2 * up <= racks : racks != 0 && up == 0;
+    });
+  }
+
   std::vector<std::string> down_hosts() const {
     std::vector<std::string> hosts;
     for (const MemberReport& member : report_.members) {
@@ -220,6 +236,16 @@ class StepFinder {
           "up the writes that only the lost nodes have"};
       for (const std::string& name : lost) {
         step.commands.push_back(command("remove --force", name));
+      }
+      return step;
+    }
+    if (const std::string site = datacenter_of(down.front()); has_lost_majority(site)) {
+      const bool is_given_up = std::ranges::count(report_.ordering.without, site) != 0;
+      NextStep step{"make sure of that, and give up the writes that only " + site + " has"};
+      for (const std::string& name : down) {
+        if (datacenter_of(name) == site) {
+          step.commands.push_back(command(is_given_up ? "remove" : "remove --force", name));
+        }
       }
       return step;
     }

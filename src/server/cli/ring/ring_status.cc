@@ -211,6 +211,21 @@ std::string ordering_text(const convergence::OrderingReport& ordering) {
   return base::terminal_safe(text) + "\n";
 }
 
+bool is_far_behind(const convergence::SiteReport& site) {
+  constexpr double kHealthyLagSecondsMax = 5;
+  return site.lag_seconds > kHealthyLagSecondsMax;
+}
+
+std::string lags_text(const convergence::OrderingReport& ordering) {
+  std::string text;
+  for (const convergence::SiteReport& site : ordering.followers) {
+    text += fmt::format("lag: {} is {:.1f} s behind {}{}\n", base::terminal_safe(site.name),
+                        site.lag_seconds, base::terminal_safe(ordering.datacenter),
+                        is_far_behind(site) ? "; if that grows, check the link between them" : "");
+  }
+  return text;
+}
+
 /// Returns advice about members that are down. It is empty if the node's own reports name a cause,
 /// which may call for another remedy.
 std::string down_members_text(const convergence::Report& report) {
@@ -293,6 +308,7 @@ bool is_healthy(const convergence::Report& report) {
   return (report.condition == Condition::Serving || report.condition == Condition::Left) &&
          report.blocked_by.empty() && report.unrepairable_keys == 0 &&
          std::ranges::all_of(report.members, is_in_order) &&
+         std::ranges::none_of(report.ordering.followers, is_far_behind) &&
          std::ranges::none_of(report.ranges, makes_unhealthy);
 }
 
@@ -301,6 +317,7 @@ std::string status_text(const convergence::Report& report) {
   text += fmt::format("\n{} (*) is in state {}; {}.\n", base::terminal_safe(report.name),
                       name_of(report.condition), verdict_of(report));
   text += ordering_text(report.ordering);
+  text += lags_text(report.ordering);
   text += running_jobs_text(report);
   text += down_members_text(report);
   text += store_problems_text(report);

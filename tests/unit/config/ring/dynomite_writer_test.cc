@@ -69,6 +69,7 @@ constexpr std::string_view kFullNode = R"(ring:
   mbuf_size: 1024
   ordering_datacenter: west
   ordering_lease: 7s
+  order_remote_writes: true
   version_db: 3
   version_memory_limit: 5mb
   read_repairs_enabled: false

@@ -92,11 +92,21 @@ class FakeNode final : private Outbox, private Storage {
   Work::Outcome next_outcome = Work::Outcome::Done;  // Of the next work that has entries.
   std::uint64_t ahead_time = 0;                      // As in Work.
   std::size_t most_jobs = 0;                         // In one work.
+  std::vector<NodeId> relayed;  // The relay of each Append to another datacenter.
 
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
   const Grace& grace() const override { return busy; }
   bool carries_protocol_4(NodeId to) const override { return to != old_peer; }
+  bool carries_protocol_6(NodeId to) const override { return to != old_peer; }
+  bool is_in_own_datacenter(NodeId /*node*/) const override { return true; }
+  void send_through(NodeId relay, std::span<const NodeId> receivers,
+                    const Message& message) override {
+    if (std::holds_alternative<Append>(message)) {
+      relayed.push_back(relay);
+    }
+    Outbox::send_through(relay, receivers, message);
+  }
   void begin(Work& work) override { work_ = &work; }
   void copy(NodeId /*leader*/, std::uint64_t /*time*/) override { is_copying = true; }
   void forget_leader() override { is_copying = false; }

@@ -26,7 +26,9 @@ struct Client final : PendingSubmission {
 /// A Submitter with one client. The test plays the leaders.
 class Coordinator final : private Outbox {
  public:
-  Coordinator() : submitter_({.members = {{.id = 1}, {.id = 2}, {.id = 3}}}, {}, *this, {9, 1}) {}
+  Coordinator()
+      : submitter_({.members = {{.id = 1}, {.id = 2}, {.id = 3}, {4, 1}, {5, 1}, {6, 1}, {7, 2}}},
+                   {}, *this, {9, 1}) {}
 
   void submit(Submission submission = {}) {
     submitter_.submit(std::move(submission), client, now_);
@@ -39,6 +41,7 @@ class Coordinator final : private Outbox {
     Answer answer{.number = 1, .kind = kind};
     submitter_.on_answer(answer, now_);
   }
+  void receive_receipt(NodeId member) { submitter_.on_receipt({.number = 1, .member = member}); }
   void wait_for_retry() {
     now_ += base::Seconds(1);
     submitter_.step(now_, confirmed_term);
@@ -168,6 +171,22 @@ TEST(LogSubmitter, ConfirmsOnlyTheTermThatItsOwnReplicaFollows) {
   coordinator.hear_of(2, {2, 9});
   EXPECT_FALSE(coordinator.attempts.at(0).confirms_term);
   EXPECT_TRUE(coordinator.attempts.at(1).confirms_term);
+}
+
+TEST(LogSubmitter, ReceiptsNeedTheLeaderAndAMajorityWithTheHomeMember) {
+  const auto is_acknowledged_by = [](std::initializer_list<NodeId> members) {
+    Coordinator coordinator;
+    coordinator.submit({.home = 4});
+    coordinator.hear_of(1, {1, 5});
+    for (const NodeId member : members) {
+      coordinator.receive_receipt(member);
+    }
+    return coordinator.client->outcome == Outcome::Done;
+  };
+  EXPECT_TRUE(is_acknowledged_by({5, 4, 1}));
+  EXPECT_FALSE(is_acknowledged_by({4, 5, 6}));
+  EXPECT_FALSE(is_acknowledged_by({1, 5, 6}));
+  EXPECT_FALSE(is_acknowledged_by({1, 4, 4, 7, 8}));
 }
 
 }  // namespace

@@ -75,7 +75,10 @@ Step step_in_one_log(const BatchFacts& batch, const RangeFacts& range, const Set
   if (is_hopeless(batch, range, false, settings)) {
     return Step::FailUnavailable;
   }
-  if (is_fenced_out(batch, range) || range.is_held) {
+  // Such a write would run, and then end with an unknown outcome.
+  const bool lacks_confirmation =
+      range.is_site_copying && writes(batch) && batch.level != ring::Consistency::DcOne;
+  if (is_fenced_out(batch, range) || range.is_held || lacks_confirmation) {
     return Step::Wait;
   }
   if (range.needs_proxy) {
@@ -99,7 +102,8 @@ bool wants_log(const BatchFacts& batch) {
   if (batch.is_excluded || batch.is_abandoned || batch.logs != BatchFacts::Logs::On) {
     return false;
   }
-  return batch.is_compound || needs_log(batch.kind, batch.level, batch.is_in_log_datacenter);
+  return batch.is_compound ||
+         needs_log(batch.kind, batch.level, batch.is_in_log_datacenter, batch.orders_remote_writes);
 }
 
 Step next_step(const BatchFacts& batch, const RangeFacts& range, const Settings& settings) {

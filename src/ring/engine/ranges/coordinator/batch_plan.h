@@ -35,6 +35,7 @@ struct BatchFacts {
   bool is_excluded = false;  // This node is foreign, or has been replaced.
   Logs logs = Logs::On;
   bool is_in_log_datacenter = true;
+  bool orders_remote_writes = false;
 };
 
 /// Where the batch's keys are, and the state of that range. The defaults are those of a healthy
@@ -59,9 +60,10 @@ struct RangeFacts {
   bool is_failing_over = false;    // The logs are moving to another datacenter.
 
   // Only next_step() uses these.
-  bool is_held = false;        // A flush is about to end the logs.
-  bool needs_proxy = false;    // No leader can send this node an answer, but another owner is up.
-  bool needs_barrier = false;  // The leader may lack unordered writes that the level must see.
+  bool is_held = false;          // A flush is about to end the logs.
+  bool is_site_copying = false;  // This datacenter does not order, and can confirm no entry.
+  bool needs_proxy = false;      // No leader can send this node an answer, but another owner is up.
+  bool needs_barrier = false;    // The leader may lack unordered writes that the level must see.
 };
 
 enum class Step : std::uint8_t {

@@ -46,7 +46,8 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     RangeFacts range;
     if (wants_log(batch)) {
       range = locate();
-      batch.age = age();  // It depends on the range.
+      // A site is busy throughout its copy, which is no progress for this batch.
+      batch.age = range.is_site_copying ? node_.environment.now() - began_ : age();
     }
     take(next_step(batch, range, node_.settings));
   }
@@ -101,7 +102,8 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
                      .age = age(),
                      .save_time = node_.grace.save_time(node_.environment.now()),
                      .is_excluded = node_.members.is_excluded(),
-                     .is_in_log_datacenter = layout_->is_local};
+                     .is_in_log_datacenter = layout_->is_local,
+                     .orders_remote_writes = node_.settings.options.orders_remote_writes};
     if (!batch_.is_read()) {
       facts.kind = batch_.updates != 0 ? Operation::Kind::Update : Operation::Kind::Overwrite;
     }
@@ -132,6 +134,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
                    .datacenters};
     RangeFacts facts = describe_range(runner_.routes_.route_of(*range_));
     facts.is_held = runner_.routes_.is_holding();
+    facts.is_site_copying = !layout_->is_local && runner_.directory_.is_site_copying(*range_);
     facts.needs_proxy = !batch_.is_flush && find_proxy() != 0;
     facts.needs_barrier = !batch_.is_flush && barrier_datacenters() != 0 &&
                           node_.settings.has(Safeguard::UnorderedBarrier);
@@ -377,6 +380,11 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     }
     if (cause.empty() && is_fenced()) {
       cause = "this datacenter is fenced until it reaches another one";
+    }
+    if (cause.empty() && range_ != nullptr && !layout_->is_local &&
+        node_.peers.can_reach(*range_->range, demand_) &&
+        runner_.directory_.is_site_copying(*range_)) {
+      cause = "this datacenter is catching up with the ordering datacenter";
     }
     results_.assign(batch_.size(), {outcome, cause});
     answer();

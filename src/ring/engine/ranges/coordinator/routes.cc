@@ -97,6 +97,8 @@ void Routes::on_message(const Stamp& ballot, log::Message message) {
     Route& route = *found->second;
     if (auto* const answer = std::get_if<log::Answer>(&message)) {
       route.submitter.on_answer(*answer, node_.environment.now());
+    } else if (const auto* const receipt = std::get_if<log::Receipt>(&message)) {
+      route.submitter.on_receipt(*receipt);
     } else {
       route.submitter.on_news(std::get<log::LeaderNews>(message), node_.environment.now());
     }

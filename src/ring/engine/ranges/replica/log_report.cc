@@ -58,6 +58,15 @@ std::string pending_handover(const NodeContext& node, const LogDirectory& direct
   return {};
 }
 
+void raise_lag(std::vector<SiteLag>& lags, const SiteLag& lag) {
+  const auto known = std::ranges::find(lags, lag.datacenter, &SiteLag::datacenter);
+  if (known == lags.end()) {
+    lags.push_back(lag);
+  } else {
+    known->lag_ms = std::max(known->lag_ms, lag.lag_ms);
+  }
+}
+
 /// Names the first other member that runs, but whose store is closed or refuses writes.
 std::string advise_on_failing_store(const NodeContext& node) {
   for (const NodeId id : node.roster.others()) {
@@ -78,6 +87,44 @@ std::vector<RangeReport> report_ranges(const NodeContext& node, const LogDirecto
     reports.push_back(report_range(node, directory, logs, directory.layout()->ranges[i]));
   }
   return reports;
+}
+
+std::vector<SiteLag> own_site_lags(const NodeContext& node, const LogDirectory& directory,
+                                   const RangeLogs& logs) {
+  std::vector<SiteLag> lags;
+  for (const RangeStatus& status : directory.own_statuses()) {
+    const RangeReplica* const replica = logs.find(status.config.ballot);
+    if (replica == nullptr) {
+      continue;
+    }
+    for (const log::SiteFeed& site : replica->log().sites()) {
+      if (const Roster::Member* const member = node.roster.find(site.relay())) {
+        raise_lag(lags, {member->entry.datacenter,
+                         static_cast<std::uint64_t>(site.lag() / base::Millis(1))});
+      }
+    }
+  }
+  return lags;
+}
+
+std::vector<SiteReport> report_sites(const NodeContext& node, const LogDirectory& directory,
+                                     const RangeLogs& logs) {
+  std::vector<SiteLag> lags = own_site_lags(node, directory, logs);
+  for (const NodeId id : node.roster.others()) {
+    const NodeStatus* const status = node.peers.status(id);
+    if (status != nullptr && status->plans && node.peers.is_responsive(id)) {
+      std::ranges::for_each(status->plans->site_lags,
+                            [&](const SiteLag& lag) { raise_lag(lags, lag); });
+    }
+  }
+  std::vector<SiteReport> sites;
+  for (const ring::Ring::Datacenter& datacenter : node.layout().datacenters()) {
+    const auto lag = std::ranges::find(lags, datacenter.name, &SiteLag::datacenter);
+    if (lag != lags.end()) {
+      sites.push_back({datacenter.name, static_cast<double>(lag->lag_ms) / std::milli::den});
+    }
+  }
+  return sites;
 }
 
 std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs) {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "ring/model/messages.h"
 #include "ring/model/report.h"
 #include "ring/model/version.h"
 
@@ -23,5 +24,10 @@ std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs);
 /// Explains why the logs could not lose a further member or have not settled, or is empty.
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                          const RangeLogs& logs, const ProtocolSwitch& protocol);
+std::vector<SiteLag> own_site_lags(const NodeContext& node, const LogDirectory& directory,
+                                   const RangeLogs& logs);
+/// Combines the lags that all reachable leaders have measured.
+std::vector<SiteReport> report_sites(const NodeContext& node, const LogDirectory& directory,
+                                     const RangeLogs& logs);
 
 }  // namespace kvferry::convergence

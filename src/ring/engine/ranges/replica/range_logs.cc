@@ -7,6 +7,7 @@
 
 #include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/ports.h"
+#include "ring/engine/ranges/replica/log_report.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/state/node_context.h"
 
@@ -153,6 +154,14 @@ void RangeLogs::step() {
     }
     save();
   }
+  // After a forced failover, the old ordering datacenter has writes that it must first undo.
+  const bool was_abandoned = directory_.ordering().abandons(node_.roster.own().entry.datacenter);
+  directory_.set_only_behind(!layout()->is_local &&
+                             std::ranges::all_of(replicas_, [was_abandoned](const auto& one) {
+                               const log::HardState& hard_state = one.second->log().hard_state();
+                               return hard_state.standing <= log::Standing::Copying &&
+                                      !(was_abandoned && hard_state.position == log::Position{});
+                             }));
   if (statuses != directory_.own_statuses()) {
     directory_.set_own_statuses(std::move(statuses));
     node_.announce();
@@ -511,6 +520,14 @@ bool RangeLogs::are_up_to_date() const {
     const RangeReplica* const replica = find(status.config.ballot);
     return replica != nullptr && replica->log().is_up_to_date();
   });
+}
+
+base::Millis RangeLogs::site_lag_of(NodeId id) const {
+  const std::vector<SiteReport> sites = report_sites(node_, directory_, *this);
+  const auto site =
+      std::ranges::find(sites, node_.roster.find(id)->entry.datacenter, &SiteReport::name);
+  return std::chrono::round<base::Millis>(
+      std::chrono::duration<double>(site == sites.end() ? 0 : site->lag_seconds));
 }
 
 bool RangeLogs::leads(const LeaderTerm& term) const {

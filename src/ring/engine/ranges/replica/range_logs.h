@@ -77,6 +77,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   // LocalLogs
   bool has_logs() const override { return directory_.is_on(); }
   bool are_up_to_date() const override;
+  base::Millis site_lag_of(NodeId id) const override;
   bool leads(const LeaderTerm& term) const override;
   bool is_followed_by(NodeId owner, const Range& range) const override;
   Role role_of(NodeId owner, const Range& range) const override;

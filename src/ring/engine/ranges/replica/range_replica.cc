@@ -126,6 +126,24 @@ bool RangeReplica::carries_protocol_4(NodeId to) const {
   return transport_.carries_protocol_4(to);
 }
 
+bool RangeReplica::carries_protocol_6(NodeId to) const {
+  return transport_.carries_protocol_6(to);
+}
+
+bool RangeReplica::is_in_own_datacenter(NodeId node) const {
+  const Peer* const peer = node_.peers.find(node);
+  return node == node_.self() || (peer != nullptr && peer->is_local);
+}
+
+void RangeReplica::send_through(NodeId relay, std::span<const NodeId> receivers,
+                                const log::Message& message) {
+  if (receivers.size() == 1 && receivers.front() == relay && !excerpts_.is_empty()) {
+    send(relay, message);  // Only a message for one receiver can be shortened.
+  } else if (is_running()) {
+    transport_.send_through(config_.ballot, relay, receivers, message);
+  }
+}
+
 void RangeReplica::touch() {
   is_touched_ = true;
   transport_.wake();

@@ -80,6 +80,10 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void send_ahead(NodeId to, const log::Message& message) override;
   const Grace& grace() const override;
   bool carries_protocol_4(NodeId to) const override;
+  bool carries_protocol_6(NodeId to) const override;
+  bool is_in_own_datacenter(NodeId node) const override;
+  void send_through(NodeId relay, std::span<const NodeId> receivers,
+                    const log::Message& message) override;
   void on_syncing(const LogExecuted& executed) override;
   void begin(log::Work& work) override;
   bool may_write_watched(const log::Work& work, const log::Submission& submission) override {

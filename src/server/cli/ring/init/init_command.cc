@@ -113,6 +113,7 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
                      std::string(kRingInitUsage),
                      {{"--tls", &request.setup.has_tls},
                       {"--cluster", &request.setup.is_cluster},
+                      {"--order-remote-writes", &request.setup.orders_remote_writes},
                       {"--client-tls", &request.setup.has_client_tls},
                       {"--passwords", &request.setup.has_passwords},
                       {"--new-authority", &request.replaces_authority},
@@ -205,6 +206,10 @@ class RingInit {
                                         request_.from, name, request_.out));
       }
     }
+    if (request_.setup.orders_remote_writes && !std::exchange(setup_.orders_remote_writes, true)) {
+      warnings_.emplace_back(
+          "a running node gets --order-remote-writes only when it restarts with its new file");
+    }
     if (!request_.setup.ordering_datacenter.empty()) {
       setup_.ordering_datacenter = request_.setup.ordering_datacenter;
     }
@@ -223,6 +228,9 @@ class RingInit {
     setup_.nodes = std::move(*nodes);
     if (setup_.ordering_datacenter.empty() && !setup_.nodes.empty()) {
       setup_.ordering_datacenter = setup_.nodes.front().datacenter;
+    }
+    if (setup_.orders_remote_writes && setup_.ordering_datacenter == ring::kLocalOrdering) {
+      return init_error("--order-remote-writes needs an ordering datacenter other than 'local'");
     }
     if (std::error_code error;
         setup_.is_trial() && (setup_.home.empty() || !request_.from.empty())) {
@@ -339,6 +347,19 @@ void print_setup_table(const ring::Ring& ring, const std::string& out) {
                     client_address_of(node).to_string()});
   }
   fmt::print("{}\n", table_text(rows, "<<<>><"));
+}
+
+void print_ordering(const RingSetup& setup) {
+  const auto ordering =
+      std::ranges::count(setup.nodes, setup.ordering_datacenter, &ring::RingNode::datacenter);
+  if (ordering == 0 || ordering == std::ssize(setup.nodes)) {
+    return;
+  }
+  fmt::print("{} orders {}.\n", base::terminal_safe(setup.ordering_datacenter),
+             setup.orders_remote_writes
+                 ? "all writes, so a write elsewhere takes one round trip, and fails during a cut"
+                 : "updates. Elsewhere SET and DEL stay local, and an update can undo them; "
+                   "--order-remote-writes prevents that");
 }
 
 std::string_view store_sentence(SetupStore store) {
@@ -467,6 +488,7 @@ int run_ring_init(std::span<const std::string> arguments) {
   }
   const std::string out = base::terminal_safe(request.out);
   print_setup_table(init.layout(), out);
+  print_ordering(init.setup());
   if (request.from.empty()) {
     print_next_steps(init.setup(), out);
   } else if (request.replaces_authority) {

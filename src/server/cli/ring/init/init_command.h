@@ -24,6 +24,8 @@ inline constexpr std::string_view kRingInitUsage =
     "  --home DIR     where each host keeps its files and data (the Debian package's paths)\n"
     "  --ordering-datacenter NAME\n"
     "                 the datacenter that orders updates (that of the first host)\n"
+    "  --order-remote-writes\n"
+    "                 that datacenter also orders the SET and DEL commands of the others\n"
     "  --from DIR     keeps the nodes, options and secrets of an earlier run, and adds the hosts\n"
     "  --remove HOST  with --from, drops a node; a new host of its rack takes its tokens\n"
     "  --new-authority\n"

@@ -82,6 +82,7 @@ class NodeFileText {
     return setting_line("hash", setup_.is_cluster ? "cluster_slot" : "murmur") +
            setting_line("hash_tag", "{}") + setting_line("convergence", "on") +
            setting_line("ordering_datacenter", setup_.ordering_datacenter) +
+           (setup_.orders_remote_writes ? "  order_remote_writes: true\n" : "") +
            setting_line("read_consistency", "DC_QUORUM") +
            setting_line("write_consistency", "DC_QUORUM") +
            setting_line("hint_dir", data_directory_ + "/hints");

@@ -200,6 +200,7 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .store = setup_store_of(files.nodes.front()),
                   .store_port = node.store.port,
                   .is_cluster = is_cluster,
+                  .orders_remote_writes = node.convergence.orders_remote_writes,
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),

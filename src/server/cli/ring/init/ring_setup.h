@@ -40,6 +40,7 @@ struct RingSetup {
   std::string home{};
   std::map<std::string, std::string> kept_directories{};  // Of a trial's earlier nodes, by host.
   bool is_cluster = false;
+  bool orders_remote_writes = false;
   bool has_tls = false;
   bool has_client_tls = false;
   bool has_sentinel = true;      // It has no effect with memcached. Release 0.2.0 did not write it.
