@@ -160,10 +160,11 @@ struct Form {
   bool ends_with_timeout = false;
 };
 
-constexpr std::array<Form, 19> kForms = {{
+constexpr std::array<Form, 20> kForms = {{
     {"GET", "r", get},
     {"MGET", "r", mget, {}, true},
     {"EXISTS", "r", exists, {}, true},
+    {"EXPIRE", "r", exists, {"900"}},  // No history lasts until then.
     {"SET", "wv", mset},
     {"SET", "wv", set_if_absent, {"NX"}},
     {"MSET", "wv", mset, {}, true},

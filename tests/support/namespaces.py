@@ -89,27 +89,27 @@ class Network:
     """`count` hosts around a router."""
 
     def __init__(self, count: int):
-        self._router = Namespace()
-        with self._router.entered():
+        self.router = Namespace()
+        with self.router.entered():
             Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
-        self._router.run("nft", "add table ip cut; add chain ip cut passing { type filter hook forward priority 0; }")
-        self.hosts = [Host(self._router, number) for number in range(count)]
+        self.router.run("nft", "add table ip cut; add chain ip cut passing { type filter hook forward priority 0; }")
+        self.hosts = [Host(self.router, number) for number in range(count)]
 
     def cut_off(self, hosts):
         """Packets between `hosts` and the others vanish; nobody is told."""
         inside = "{ %s }" % ", ".join(host.address for host in hosts)
         rule = "add rule ip cut passing ip saddr %s ip daddr %s drop;"
-        self._router.run("nft", rule % (inside, "!= " + inside) + rule % ("!= " + inside, inside))
+        self.router.run("nft", rule % (inside, "!= " + inside) + rule % ("!= " + inside, inside))
 
     def drop(self, sources, destinations, port=None):
         """Drops packets in one direction. With `port`, the connections that the destinations have opened keep working."""
         sets = tuple(", ".join(host.address for host in hosts) for hosts in (sources, destinations))
         match = "ip saddr { %s } ip daddr { %s }" % sets + (" tcp dport %d" % port if port else "")
-        self._router.run("nft", "add rule ip cut passing %s drop" % match)
+        self.router.run("nft", "add rule ip cut passing %s drop" % match)
 
     def heal(self):
-        self._router.run("nft", "flush chain ip cut passing")
+        self.router.run("nft", "flush chain ip cut passing")
 
     def close(self):
-        for namespace in [*self.hosts, self._router]:
+        for namespace in [*self.hosts, self.router]:
             namespace.close()

@@ -104,6 +104,7 @@ class TrialRing(FaultyRing):
     """
 
     workers = 1
+    init_options = ()
 
     def __init__(self, folder, io, store="durable", places=THREE_HOSTS, fsync_ms=0, has_clocks=False, has_network=False):
         # pylint: disable=super-init-not-called
@@ -133,7 +134,7 @@ class TrialRing(FaultyRing):
         """Runs `ring init` for each host, because the hosts of a test differ in their directories and their servers' ports."""
         port = free_port()
         store = "%s:%d" % (self.kind, port) if self.kind in ("redis", "memcached") else self.kind
-        init_ring(node.home.parent, "--store", store, *(["--home", node.home] if self.network else []),
+        init_ring(node.home.parent, "--store", store, *self.init_options, *(["--home", node.home] if self.network else []),
                   *("%s:%s:%s" % (each.peer_host, each.rack, each.datacenter) for each in self.nodes))
         node.token = int(re.search(r"tokens: '(\d+)'", node.file.read_text())[1])
         with node.machine.launching():

@@ -32,7 +32,8 @@ def copied_keys(node) -> int:
     return int(node.console("/metrics").split('cause="recovery"} ')[1].split()[0])
 
 
-USUAL_DEATHS = [("durable", "leave", "copy", "other"), ("durable", "leave", "switch", "other"), ("managed", "add", "copy", "giver")]
+USUAL_DEATHS = [("durable", "leave", "copy", "other"), ("durable", "leave", "switch", "other"),
+                ("managed", "add", "copy", "giver")]
 DEATHS = itertools.product(["durable", "managed"], ["add", "leave"], ["copy", "switch"], ["giver", "taker", "other"])
 
 

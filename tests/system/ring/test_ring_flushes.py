@@ -110,7 +110,8 @@ def test_flushdb_reaches_the_clients_that_watch_cache_or_await_its_keys(tmp_path
                 caching.command("GET", "page:1")
                 cache.xgroup_create("jobs", "workers", mkstream=True)
                 watcher.send(b"XREADGROUP GROUP workers one BLOCK 0 STREAMS jobs >\r\n")
-                ring.wait(lambda: cache.xinfo_consumers("jobs", "workers") or connect(node, CACHE).info()["blocked_clients"], "it waits")
+                ring.wait(lambda: cache.xinfo_consumers("jobs", "workers") or connect(node, CACHE).info()["blocked_clients"],
+                          "it waits")
                 assert cache.flushdb() and watcher.receive_reply().startswith(b"-")
                 assert b"invalidate" in caching.receive_reply()
 
