@@ -38,6 +38,7 @@ def configure(node, *lines):
 def start_with_a_job(ring):
     ring.start_all()
     assert ring.insist(ring.nodes[0], "RPUSH", "jobs", "first") == 1
+    ring.wait(lambda: STARTED in ring.nodes[0].log(), "the log has the start, which a kill could otherwise lose")
 
 
 def has_the_job(ring) -> bool:
@@ -78,7 +79,7 @@ def test_a_deep_directory_with_odd_characters_works_through_a_reload_and_a_crash
         ring.wait(lambda: node.log().count("configuration applied") == 2, "the node has reloaded")
         node.store.kill()
         assert has_the_job(ring)
-        assert "was ended by signal 9" in node.log()
+        ring.wait(lambda: "was ended by signal 9" in node.log(), "the log names the signal")
 
 
 def test_a_node_adopts_the_server_of_its_killed_process_and_watches_it(ring, node):
@@ -88,7 +89,8 @@ def test_a_node_adopts_the_server_of_its_killed_process_and_watches_it(ring, nod
     ring.start(node)
     assert has_the_job(ring) and node.store.pids() == before
     node.store.kill()
-    assert has_the_job(ring) and node.log().count(STARTED) == 2
+    assert has_the_job(ring)
+    ring.wait(lambda: node.log().count(STARTED) == 2, "the log has exactly one more start")
 
 
 def test_a_frozen_server_is_neither_killed_nor_replaced_and_a_stop_waits_for_it(ring, node):
@@ -150,7 +152,7 @@ def test_upgrades_and_failed_successors_keep_the_server(ring, node, tmp_path):
     for _ in range(2):
         with upgraded_in_place(ring, node):
             assert has_the_job(ring) and node.store.pids() == before
-    assert "'managed_config' has no effect on the running server" in node.log()
+    ring.wait(lambda: "'managed_config' has no effect on the running server" in node.log(), "the log has the warning")
 
 
 def test_a_second_process_of_the_same_file_leaves_the_server_alone(ring, node):
