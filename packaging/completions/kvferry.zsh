@@ -21,6 +21,7 @@ _kvferry_ring() {
       _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable managed memory redis memcached)' \
         '--tls[make certificates]' '--client-tls[use TLS for clients]' \
         '--passwords[make passwords]' '--home[directory on each host]:directory:' \
+        '--cluster[also serve Redis Cluster clients]' '--order-remote-writes[order the overwrites of all datacenters]' \
         '--new-authority[with --from: replace the authority]' \
         '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
         '*--remove[drop a node]:host:' '*:node:'
