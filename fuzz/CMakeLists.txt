@@ -64,7 +64,8 @@ kvferry_fuzz_target(mcrouter SOURCES mcrouter_fuzz.cc DEPS mcrouter)
 kvferry_fuzz_target(member_messages SOURCES member_messages_fuzz.cc DEPS ring_members)
 kvferry_fuzz_target(meta_flags SOURCES meta_flags_fuzz.cc DEPS memcache)
 # The parser needs nothing else of the cli module.
-kvferry_fuzz_target(planned_node SOURCES planned_node_fuzz.cc "${PROJECT_SOURCE_DIR}/src/server/cli/ring/node_plan.cc" DEPS ring_gossip)
+kvferry_fuzz_target(planned_node SOURCES planned_node_fuzz.cc "${PROJECT_SOURCE_DIR}/src/server/cli/ring/node_plan.cc"
+                    "${PROJECT_SOURCE_DIR}/src/server/cli/ring/rack_shares.cc" DEPS ring_gossip)
 kvferry_fuzz_target(push_reader SOURCES push_reader_fuzz.cc DEPS pool call resp)
 kvferry_fuzz_target(range_log SOURCES range_log_fuzz.cc DEPS ring_log)
 kvferry_fuzz_target(redirect SOURCES redirect_fuzz.cc DEPS backend)

@@ -16,6 +16,7 @@
 #include <set>
 #include <vector>
 
+#include "ring/log/entry.h"
 #include "ring/log/history.h"
 #include "ring/model/messages.h"
 #include "ring/model/settings.h"
