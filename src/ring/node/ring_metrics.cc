@@ -285,7 +285,8 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "The generation of the list of members; 0 while the ring has no id"},
         {notice_counts, "", "kvferry_ring_notices",
          "Hosts that `kvferry ring status` names: `foreign_store`, `stranger`, `replaced`, "
-         "`proposed`, `stale_seeds`, `tls`, `certificate`, `settings`, `shared_store` or `doubt`",
+         "`proposed`, `stale_seeds`, `tls`, `certificate`, `settings`, `shared_store`, `doubt` or "
+         "`joining`",
          "kind"},
         {notice_texts, "notices"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/clock.h"
 #include "core/base/result.h"
 #include "ring/model/report.h"
 #include "ring/model/version.h"

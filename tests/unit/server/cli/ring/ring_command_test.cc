@@ -73,10 +73,10 @@ TEST_F(RingCommandTest, SeesTheSameRingFromEachNode) {
 }
 
 TEST_F(RingCommandTest, TellsWhatAChangeMoves) {
-  EXPECT_EQ(ring({.paths = nodes(), .added = {"127.0.0.4:8101:a:dc1:1073741824"}}), 0);
+  EXPECT_EQ(ring({.paths = nodes(), .added = {"127.0.0.4:a:dc1"}}), 0);
   const std::string text = out();
   const std::string moves = text.substr(text.find("what the change moves"));
-  EXPECT_THAT(moves, HasSubstr("25.00 %"));
+  EXPECT_THAT(moves, HasSubstr("16.67 %"));
   EXPECT_THAT(document(), HasSubstr(moves));
 }
 
