@@ -13,6 +13,8 @@ import pytest
 from support.faulty_ring import restarted, upgraded_in_place
 from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
+from support.ring_shapes import LAYOUTS
+from support.serial_history import STORE_FORMS, STRINGS, SerialWorkload
 from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes, numbered
 from support.upgrades import Traffic
 
@@ -22,12 +24,12 @@ pytestmark = needs_release()
 
 
 @contextlib.contextmanager
-def old_ring(folder, store: str):
+def old_ring(folder, store: str, layout="one_range"):
     with contextlib.ExitStack() as ends:
         with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
-            ring = ends.enter_context(TrialRing(folder, engine_in_turn(len(store)), store))
+            ring = ends.enter_context(TrialRing(folder, engine_in_turn(len(store)), store, LAYOUTS[layout]))
             for node in ring.nodes:  # The packaged service has such a socket.
-                node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/%s\n" % (folder, node.rack))
+                node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/%s\n" % (folder, ring.nodes.index(node)))
             ring.start_all()
         yield ring
 
@@ -68,6 +70,21 @@ def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, st
             change_attributes(node.data)
         assert ring.start_all().read(ring.leader(), acknowledged) == acknowledged
         assert not ring.logged(RECOVERY, DOUBT)
+
+
+@pytest.mark.parametrize("store, layout", [("durable", "two_sites"), ("redis", "two_sites"), ("durable", "several_ranges")])
+def test_a_larger_ring_is_upgraded_and_goes_back_under_load(tmp_path, store, layout):
+    with old_ring(tmp_path, store, layout) as ring:
+        clients = [ring.serial_client(node, "DC_EACH_SAFE_QUORUM", STRINGS) for node in ring.nodes[::2]]
+        with SerialWorkload(clients, STORE_FORMS, pause_seconds=2 * PAUSE_SECONDS) as history, history.disturbed():
+            for program in ({}, {"KVFERRY_BINARY": OLD_BINARY}):
+                for node in ring.nodes:
+                    with mock.patch.dict(os.environ, program), restarted(ring, node):
+                        pass
+                    ring.wait_healthy()
+                    history.wait_successes(5)
+        history.check()
+        assert not ring.logged(RECOVERY, DOUBT, "malformed")
 
 
 @pytest.mark.parametrize("store", ["durable", "redis", "memory"])

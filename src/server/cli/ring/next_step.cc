@@ -218,6 +218,17 @@ class StepFinder {
     return step;
   }
 
+  NextStep remove_site(const std::string& site, const std::vector<std::string>& down) const {
+    const bool is_given_up = std::ranges::count(report_.ordering.without, site) != 0;
+    NextStep step{"make sure of that, and give up the writes that only " + site + " has"};
+    for (const std::string& name : down) {
+      if (datacenter_of(name) == site) {
+        step.commands.push_back(command(is_given_up ? "remove" : "remove --force", name));
+      }
+    }
+    return step;
+  }
+
   NextStep go_on_without(const std::vector<std::string>& down) const {
     const bool is_held_up = !report_.blocked_by.empty() && !report_.is_block_passing;
     const auto waiting =
@@ -240,14 +251,7 @@ class StepFinder {
       return step;
     }
     if (const std::string site = datacenter_of(down.front()); has_lost_majority(site)) {
-      const bool is_given_up = std::ranges::count(report_.ordering.without, site) != 0;
-      NextStep step{"make sure of that, and give up the writes that only " + site + " has"};
-      for (const std::string& name : down) {
-        if (datacenter_of(name) == site) {
-          step.commands.push_back(command(is_given_up ? "remove" : "remove --force", name));
-        }
-      }
-      return step;
+      return remove_site(site, down);
     }
     if (is_held_up && is_peer_waiting) {
       return NextStep{fmt::format("run this on {}", host_in(waiting->address)),
