@@ -122,7 +122,7 @@ class Setup:
                                read_consistency="DC_QUORUM", write_consistency="DC_QUORUM"))
 
     def converging_ring(self) -> int:
-        ring = ConvergingRing(self._folder, "epoll", timeout=TIMEOUT_MS)
+        ring = ConvergingRing(self._folder, "epoll", timeout=TIMEOUT_MS, repair_interval=None)
         port = self._join(ring)
         ring.wait_serving()
         return port
