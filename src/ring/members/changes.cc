@@ -337,13 +337,12 @@ void Changes::step() {
     if (!obstacle(change).empty()) {
       continue;
     }
-    if (awaits_copy(change)) {
-      request.deadline =
-          context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
-    } else {
+    if (!awaits_copy(change)) {
       start({change}, change.is_forced || !context_.settings.has(Safeguard::ListMajority));
       return;
     }
+    request.deadline =
+        context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
   }
   std::vector<Change> changes = find_discovered();
   std::erase_if(changes, [&](const Change& change) {

@@ -22,6 +22,14 @@ double size_of(const PlaceSet& places) {
   return size;
 }
 
+void add_heirs(std::map<NodeId, PlaceSet>& heirs, const Range& range, const Range& later) {
+  for (const Owner& owner : later.owners) {
+    if (range.find(owner.id) == nullptr && later.places.overlaps(range.places)) {
+      heirs[owner.id].add(later.places.intersection(range.places));
+    }
+  }
+}
+
 /// Returns the places that each other node would gain without `member`.
 std::map<NodeId, PlaceSet> find_heirs(const NodeContext& node, NodeId member) {
   std::map<NodeId, PlaceSet> heirs;
@@ -31,11 +39,7 @@ std::map<NodeId, PlaceSet> find_heirs(const NodeContext& node, NodeId member) {
       continue;
     }
     for (const Range& later : (*next)->ranges()) {
-      for (const Owner& owner : later.owners) {
-        if (range.find(owner.id) == nullptr && later.places.overlaps(range.places)) {
-          heirs[owner.id].add(later.places.intersection(range.places));
-        }
-      }
+      add_heirs(heirs, range, later);
     }
   }
   return heirs;
