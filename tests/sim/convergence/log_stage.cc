@@ -38,7 +38,7 @@ LogStage::LogStage(std::uint64_t seed, const Layout& layout)
 }
 
 MemberIndex LogStage::seat_of(NodeId id) const {
-  return static_cast<MemberIndex>(std::ranges::find(seats_, id, &Machine::id) - seats_.begin());
+  return static_cast<std::size_t>(std::ranges::find(seats_, id, &Machine::id) - seats_.begin());
 }
 
 void LogStage::on_message(Transmission& message) {
