@@ -136,6 +136,13 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
   if (!is_free || (is_behind && tuning.has(Safeguard::PositionCheck))) {
     return;
   }
+  // Two equal voters that grant each other's pre-votes would split the vote. The preferred one
+  // withholds its own, provided that the other's alone gives it a majority.
+  const bool is_tie = request.is_pre_vote && stage_ == Stage::PreVote && request.term == term_ &&
+                      request.position == hard_state.position;
+  if (is_tie && context_.self < from && context_.may_lead && context_.group.majority() == 2) {
+    return;
+  }
   if (!request.is_pre_vote) {
     context_.journal.edit().voted_for = candidate;
     restart_timer(tuning.election_timeout);
