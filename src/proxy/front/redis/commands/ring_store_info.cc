@@ -59,7 +59,8 @@ std::string merge_ring_info(std::string_view store, std::string_view own,
       out.append(name).append(":cluster\r\n");
     } else if (!value.empty()) {
       out.append(name).append(":").append(value).append("\r\n");
-    } else if (line.empty() || !is_about_node(title)) {
+    } else if (line.empty() || !is_about_node(title) || name == "master_replid") {
+      // By the store's replication id, `kvferry copy` recognizes a replica of it.
       out.append(line).append("\r\n");
     }
   }
