@@ -137,10 +137,12 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
     return;
   }
   // Two equal voters that grant each other's pre-votes would split the vote. The preferred one
-  // withholds its own, provided that the other's alone gives it a majority.
+  // withholds its own, but only at the start of its campaign, which may be unable to succeed.
   const bool is_tie = request.is_pre_vote && stage_ == Stage::PreVote && request.term == term_ &&
                       request.position == hard_state.position;
-  if (is_tie && context_.self < from && context_.may_lead && context_.group.majority() == 2) {
+  const base::SteadyTime began = campaign_at_ - tuning.election_timeout -
+                                 (tuning.election_stagger * static_cast<int>(context_.self.value));
+  if (is_tie && context_.self < from && context_.now < began + tuning.repeat_interval) {
     return;
   }
   if (!request.is_pre_vote) {
