@@ -64,8 +64,8 @@ class PiecePlanner {
     const std::optional<Rank> best = result_.is_chosen ? find_chosen() : find_best();
     const auto is_exact = [&](NodeId node) {
       const auto claim = claims_.find(node);
-      return claim != claims_.end() && claim->second.rank == best &&
-             claim->second.standing == log::Standing::Current;
+      return claim != claims_.end() && claim->second.standing == log::Standing::Current && best &&
+             (claim->second.rank == *best || is_heir_outside(node, *best));
     };
     // A voter is the quickest source, because it shares digests with the founder.
     const auto voter = std::ranges::find_if(result_.voters, is_exact);
@@ -101,6 +101,19 @@ class PiecePlanner {
   bool is_witness(NodeId node) const {
     const auto claim = claims_.find(node);
     return claim != claims_.end() && claim->second.standing < log::Standing::Emptied;
+  }
+
+  /// Whether `rank` is the start of a log, whose data `node` has although it has not joined. That
+  /// happens if the founder dies while it announces the log. The heir's promise has ended its
+  /// earlier log, so only a loss of its store can have changed that data. With two voters, the log
+  /// may have commits beyond `rank`, because one of them confirms entries while it copies.
+  bool is_heir_outside(NodeId node, const Rank& rank) const {
+    const auto& [ballot, position] = rank;
+    const LogConfig& config = *configs_.at(ballot);
+    const auto incarnation = result_.incarnations.find(node);
+    return position == log::Position{} && config.voters.size() > 2 &&
+           std::ranges::count(config.heirs, node) != 0 && claims_.at(node).rank.first < ballot &&
+           incarnation != result_.incarnations.end() && incarnation->second < ballot;
   }
 
   bool has_witnesses(const std::vector<NodeId>& voters) const {

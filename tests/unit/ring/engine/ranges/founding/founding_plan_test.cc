@@ -48,6 +48,29 @@ TEST_F(LogFounding, BeginsWithTheHighestPosition) {
   EXPECT_EQ(plan().heirs, (Nodes{1, 3}));
 }
 
+TEST_F(LogFounding, TakesTheDataOfAnUnusedLogFromAnHeirThatHasNotJoinedIt) {
+  const auto join_to_copy = [this](log::Sequence entries, Nodes heirs) {
+    reply(2, entries, log::Standing::Copying);
+    LogConfig& config = result_.replies[2].replicas.front().config;
+    config.ballot.time = 2;
+    config.heirs = std::move(heirs);
+  };
+  reply(1, 5);
+  result_.incarnations[1] = {};
+  join_to_copy(0, {1, 3});
+  EXPECT_EQ(plan().awaited, 0U);
+  EXPECT_TRUE(plan().sources.empty());
+  EXPECT_EQ(plan().heirs, Nodes{1});
+
+  join_to_copy(0, {3});
+  EXPECT_EQ(plan().awaited, 3U);
+  join_to_copy(1, {1, 3});
+  EXPECT_EQ(plan().awaited, 3U);
+  join_to_copy(0, {1, 3});
+  result_.incarnations[1] = {.time = 3};
+  EXPECT_EQ(plan().awaited, 3U);
+}
+
 TEST_F(LogFounding, ContinuesFromTheHighestRememberedPosition) {
   reply(1, 5, log::Standing::Lost);
   reply(2, 7, log::Standing::Lost);
