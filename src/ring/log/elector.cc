@@ -79,6 +79,21 @@ void Elector::campaign_now() {
   }
 }
 
+void Elector::campaign_if_due() {
+  const Tuning& tuning = context_.tuning;
+  // A replica that should not lead waits longer, so that it campaigns only if no other one can.
+  const base::Millis reluctance = tuning.election_timeout * (context_.may_lead ? 0 : 2);
+  const base::SteadyTime due = campaign_at_ + reluctance + leaders_pause() + voting_time();
+  if (context_.now < due) {
+    return;
+  }
+  // The preference is short, because this campaign may be unable to succeed. A replica that is
+  // late has itself been stalled, and gets none over a rival that has kept running.
+  wins_ties_until_ =
+      std::min(context_.now + tuning.repeat_interval, due + (tuning.election_timeout / 2));
+  begin(Stage::PreVote);
+}
+
 void Elector::begin(Stage stage) {
   KVF_CHECK(can_lead());
   stage_ = stage;
@@ -137,12 +152,10 @@ void Elector::on_message(MemberIndex from, const VoteRequest& request) {
     return;
   }
   // Two equal voters that grant each other's pre-votes would split the vote. The preferred one
-  // withholds its own, but only at the start of its campaign, which may be unable to succeed.
+  // withholds its own.
   const bool is_tie = request.is_pre_vote && stage_ == Stage::PreVote && request.term == term_ &&
                       request.position == hard_state.position;
-  const base::SteadyTime began = campaign_at_ - tuning.election_timeout -
-                                 (tuning.election_stagger * static_cast<int>(context_.self.value));
-  if (is_tie && context_.self < from && context_.now < began + tuning.repeat_interval) {
+  if (is_tie && context_.self < from && context_.now < wins_ties_until_) {
     return;
   }
   if (!request.is_pre_vote) {
@@ -187,12 +200,8 @@ bool Elector::step() {
   if (!can_lead() || term_ != hard_state.term + (stage_ == Stage::PreVote ? 1 : 0)) {
     stage_ = Stage::Idle;
   }
-  // A replica that should not lead waits longer, so that it campaigns only if no other one can.
-  const base::Millis reluctance = context_.tuning.election_timeout * (context_.may_lead ? 0 : 2);
-  const bool is_due = context_.now >= campaign_at_ &&
-                      context_.now >= campaign_at_ + reluctance + leaders_pause() + voting_time();
-  if (is_due && can_lead() && context_.journal.is_saved()) {
-    begin(Stage::PreVote);
+  if (context_.now >= campaign_at_ && can_lead() && context_.journal.is_saved()) {
+    campaign_if_due();
   }
   if (stage_ == Stage::PreVote && has_majority()) {
     begin(Stage::Election);

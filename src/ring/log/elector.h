@@ -41,6 +41,7 @@ class Elector {
 
   bool can_lead() const;
   bool is_witness() const;
+  void campaign_if_due();
   void begin(Stage stage);
   void restart_timer(base::Millis least);
   bool has_majority() const;
@@ -64,6 +65,7 @@ class Elector {
   std::optional<base::SteadyTime> leader_heard_at_;
   base::SteadyTime campaign_at_;
   base::SteadyTime repeat_at_;
+  base::SteadyTime wins_ties_until_;
 };
 
 }  // namespace kvferry::convergence::log

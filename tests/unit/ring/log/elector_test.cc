@@ -31,6 +31,32 @@ TEST(LogElector, GrantsOneVotePerTerm) {
   EXPECT_TRUE(rig.last_sent<Vote>(3, 2).is_granted);
 }
 
+/// Lets replica 1 begin a campaign in vain, and returns whether it then grants an equal rival's
+/// pre-vote.
+bool yields_to_rival(Rig& rig) {
+  rig.drops = [](const rig::Envelope& /*envelope*/) { return true; };
+  while (rig.sent<VoteRequest>(1, 2).empty()) {
+    rig.run(1);
+  }
+  VoteRequest request = vote_request(1);
+  request.is_pre_vote = true;
+  rig.deliver(2, 1, request);
+  return rig.last_sent<Vote>(1, 2).is_granted;
+}
+
+TEST(LogElector, ThePreferredCandidateWinsATieOnlyAtTheStartOfItsCampaign) {
+  Rig rig;
+  EXPECT_FALSE(yields_to_rival(rig));
+  rig.run(50);
+  EXPECT_TRUE(yields_to_rival(rig));
+}
+
+TEST(LogElector, AStalledCandidateWinsNoTie) {
+  Rig rig;
+  rig.stall(base::Millis(2'000));
+  EXPECT_TRUE(yields_to_rival(rig));
+}
+
 TEST(LogElector, SendsAVoteOnlyOnceItIsStored) {
   Rig rig;
   rig.node(3).is_stalled = true;

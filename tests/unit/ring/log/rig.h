@@ -185,6 +185,8 @@ class Rig {
       }
     }
   }
+  /// Lets time pass while no replica runs.
+  void stall(base::Millis duration) { now_ += duration; }
   /// Hands `to` a message, whatever `drops` says, and runs briefly.
   void deliver(NodeId from, NodeId to, Message message) {
     replica(to).on_message(from, std::move(message), now_);
