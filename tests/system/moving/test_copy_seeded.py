@@ -39,6 +39,7 @@ class Source:
         self.entry = sides.server("--replicaof", "127.0.0.1", self.primary.port)
         self.write([("SET", "last", 1)])
         wait_for(lambda: b"link_status:up" in send(self.entry, ("INFO",))[0], PATIENCE_SECONDS, "the replica is connected")
+        wait_for(lambda: send(self.entry, ("EXISTS", "last")) == [1], PATIENCE_SECONDS, "the replica has the key")
         self.write([("DEL", "last")])
         wait_for(lambda: send(self.entry, ("EXISTS", "last")) == [0], PATIENCE_SECONDS, "the replica follows")
 
