@@ -62,7 +62,11 @@ class Encoder {
 
   template <Scalar T>
   void put(T value) {
-    out_.append(reinterpret_cast<const char*>(&value), sizeof(value));
+    if constexpr (sizeof(value) == 1) {
+      put_byte(static_cast<char>(value));
+    } else {
+      out_.append(reinterpret_cast<const char*>(&value), sizeof(value));
+    }
   }
   void put(std::string_view text) {
     put_length(text.size());
@@ -103,7 +107,8 @@ class Encoder {
   }
 
  private:
-  void put_length(std::size_t length) {
+  [[gnu::flatten]] void put_byte(char byte) { out_.push_back(byte); }
+  [[gnu::flatten]] void put_length(std::size_t length) {
     for (; length >= kVarintMore; length >>= kVarintBits) {
       out_ += static_cast<char>(length | kVarintMore);
     }
@@ -139,7 +144,7 @@ class Decoder {
     if (!get_length(length)) {
       return false;
     }
-    text = rest_.substr(0, length);
+    text = {rest_.data(), length};
     rest_.remove_prefix(length);
     return true;
   }
@@ -149,16 +154,15 @@ class Decoder {
     text.assign(view);
     return is_sound;
   }
-  /// The vector grows as elements are read, so a false length cannot reserve memory.
   template <typename T>
   bool get(std::vector<T>& elements) {
-    std::size_t length = 0;
-    bool is_sound = get_length(length);
-    elements.clear();
-    while (is_sound && elements.size() < length) {
-      is_sound = get(elements.emplace_back());
-    }
-    return is_sound;
+    return get_elements(elements);
+  }
+  /// The keys of each request are such a vector. In a large unit, g++ would stop inlining early.
+  template <typename T>
+    requires std::is_trivially_copyable_v<T>
+  [[gnu::flatten]] bool get(std::vector<T>& elements) {
+    return get_elements(elements);
   }
   template <typename T>
   bool get(std::optional<T>& tail) {
@@ -191,6 +195,17 @@ class Decoder {
   std::string_view rest() const noexcept { return rest_; }
 
  private:
+  /// The vector grows as elements are read, so a false length cannot reserve memory.
+  template <typename T>
+  bool get_elements(std::vector<T>& elements) {
+    std::size_t length = 0;
+    bool is_sound = get_length(length);
+    elements.clear();
+    for (; is_sound && length != 0; --length) {
+      is_sound = get(elements.emplace_back());
+    }
+    return is_sound;
+  }
   /// Every element takes at least one byte, so no length exceeds the remaining input.
   [[gnu::always_inline]] bool get_length(std::size_t& length) noexcept {
     if (rest_.empty() || static_cast<std::uint8_t>(rest_.front()) >= kVarintMore) {
@@ -200,7 +215,7 @@ class Decoder {
     rest_.remove_prefix(1);
     return length <= rest_.size();
   }
-  bool get_long_length(std::size_t& length) noexcept {
+  [[gnu::noinline]] bool get_long_length(std::size_t& length) noexcept {
     constexpr unsigned kShiftMax = 4 * kVarintBits;
     std::uint8_t byte = kVarintMore;
     for (unsigned shift = 0; byte >= kVarintMore; shift += kVarintBits) {

@@ -20,6 +20,13 @@ bool ReplyCursor::line(std::string_view& text) noexcept {
 }
 
 inline bool ReplyCursor::number_line(std::int64_t& number) noexcept {
+  // Most lengths and counts have one digit, and need neither a search nor a conversion.
+  if (constexpr std::size_t kBytes = 4; rest_.size() >= kBytes && rest_[2] == '\r' &&
+                                        rest_[3] == '\n' && rest_[1] >= '0' && rest_[1] <= '9') {
+    number = rest_[1] - '0';
+    rest_.remove_prefix(kBytes);
+    return true;
+  }
   const std::size_t end = rest_.find('\r');
   if (end == std::string_view::npos || end + 1 == rest_.size() || rest_[end + 1] != '\n' ||
       !read_integer(rest_.substr(1, end - 1), number)) {
