@@ -21,12 +21,6 @@ namespace {
 constexpr std::string_view kSeveralPoolsError =
     "ERR kvferry: cannot scan across pools; use a listener that has only one pool";
 
-/// Whether the arguments are only groups of `key_step` words, each of which starts with a key.
-bool is_divisible(const redis::Request& request) {
-  return request.command.routing == Routing::SplitKeys && request.command.key_step > 0 &&
-         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
-}
-
 void start_parts(call::CallPool& calls, Call& call, const redis::Request& request,
                  std::span<Target* const> targets, std::span<const std::uint32_t> way_of_key) {
   RedisParts::start(calls, call, request, {.way_count = targets.size(), .way_of_key = way_of_key},

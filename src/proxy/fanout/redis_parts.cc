@@ -91,10 +91,7 @@ std::size_t RedisParts::buffer_bytes() const {
 bool RedisParts::start_each_key(call::CallPool& calls, Call& call, const redis::Request& request,
                                 call::Target& target, Errors errors) {
   const auto stride = static_cast<std::size_t>(request.command.key_step);
-  const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && stride != 0 &&
-                            request.args.size() > 1 + stride &&
-                            (request.args.size() - 1) % stride == 0;
-  if (!is_divisible) {
+  if (!is_divisible(request) || request.args.size() <= 1 + stride) {
     return false;
   }
   RedisParts& parts = acquire(calls, call, request.command, errors);

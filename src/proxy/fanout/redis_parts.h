@@ -30,6 +30,13 @@ namespace kvferry::fanout {
 /// The limit on the total size of the replies.
 inline constexpr std::size_t kPartsBytesMax = std::size_t{64} << 20;
 
+/// Whether the command may be split by its keys, and its arguments are only groups of `key_step`
+/// words, each of which starts with a key.
+inline bool is_divisible(const redis::Request& request) {
+  return request.command.routing == redis::Routing::SplitKeys && request.command.key_step > 0 &&
+         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
+}
+
 class RedisParts final : public call::ReplySink {
  public:
   /// The reply if a part of a write has failed.

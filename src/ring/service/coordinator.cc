@@ -28,12 +28,6 @@ constexpr std::string_view kKeylessLine = "ERROR\r\n";
 /// Listeners in front of a ring gather requests whole, so no client should ever see this.
 constexpr std::string_view kStreamedError = "ERR kvferry: a ring does not accept streamed requests";
 
-/// Whether its keys stand from argument 1 on, every `key_step`-th, and nothing else.
-bool is_divisible(const Request& request) {
-  return request.command.routing == redis::Routing::SplitKeys && request.command.key_step > 0 &&
-         (request.args.size() - 1) % static_cast<std::size_t>(request.command.key_step) == 0;
-}
-
 /// Without convergence, the errors stay exactly those that Dynomite's clients know.
 void refuse_apart(Call& call, const Request& request, bool gives_advice) {
   const std::string_view whole = gives_advice ? kApartRangesText : request::kApartError;
@@ -343,7 +337,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request, const Way& wa
   });
   // A log runs a command atomically, even if its keys have several bucket types.
   const bool share_log = have_same_replicas && way.path == Path::Log;
-  if (is_divisible(request) && !share_log) {
+  if (fanout::is_divisible(request) && !share_log) {
     send_apart(call, request, way.wanted);
   } else if (have_same_replicas) {
     send_together(call, request, way.wanted);

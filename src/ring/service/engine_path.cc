@@ -226,15 +226,14 @@ void EnginePath::send(call::Call& call, const redis::Request& request, const rin
   const std::size_t key_count = request_.keys.size();
   const auto stride = static_cast<std::size_t>(request.command.key_step);
   // A key that is named twice needs its parts in order, so such a command stays whole.
-  const bool is_divisible = request.command.routing == redis::Routing::SplitKeys && key_count > 1 &&
-                            key_count * stride == request.args.size() - 1;
+  const bool has_distinct_keys = key_count > 1 && key_count * stride == request.args.size() - 1;
   // The other writes may have to run without a leader, which only overwrites can.
   const bool is_atomic =
       is_logged &&
       (!terms.is_write || ((routing_.is_in_log_datacenter || routing_.orders_remote_writes) &&
                            terms.level != ring::Consistency::DcOne));
   EachKey each_key(*this, way);
-  if (!is_divisible || is_atomic ||
+  if (!has_distinct_keys || is_atomic ||
       !fanout::RedisParts::start_each_key(calls_, call, request, each_key,
                                           fanout::RedisParts::Errors::FirstAndOutcome)) {
     send_whole(call, request, way);
