@@ -158,7 +158,7 @@ base::Result<void> Engine::command(const OperatorCommand& command) {
     return change_members(node, command);
   }
   if (node.context.members.is_excluded()) {
-    return refusal(node.context.members.notices().obstacle());
+    return refusal(node.context.members.notices().obstacle().text);
   }
   // Removing a dead member is the way out for a ring that it left halfway through switching.
   const bool removes = command.kind == Kind::Remove || command.kind == Kind::ForcedRemove;

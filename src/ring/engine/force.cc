@@ -105,7 +105,7 @@ ForceReport plan_force(const Node& node) {
     }
   }
   if (list.is_excluded() || !list.is_listed()) {
-    return refused_force(list.notices().obstacle());
+    return refused_force(list.notices().obstacle().text);
   }
   if (node.phases.is_undecided()) {
     return {.action = ForceAction::StartRing,

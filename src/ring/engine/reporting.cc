@@ -243,11 +243,6 @@ bool needs_scan(const Node& node, Condition condition) {
   return condition == Condition::Recovering && node.recovery.has_failed_scan();
 }
 
-struct Obstacle {
-  std::string text{};
-  bool is_passing = false;  // As in Report.
-};
-
 /// Explains why the ring does not serve well, although nothing is wrong with this node.
 Obstacle ring_obstacle(const Node& node, Condition condition) {
   std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
@@ -274,17 +269,6 @@ Obstacle ring_obstacle(const Node& node, Condition condition) {
 
 /// Explains what keeps this node from working, if an operator has to act.
 std::string own_obstacle(const Node& node, Condition condition) {
-  // It goes first, because the advice to use `force` is wrong for a member that only needs repair.
-  if (std::string cause = node.context.members.notices().obstacle();
-      !cause.empty() && condition != Condition::Starting && condition != Condition::StoreDown) {
-    return cause;
-  }
-  if (condition == Condition::StoreDown) {
-    return "the store cannot be used: " + node.context.state.closed_reason();
-  }
-  if (std::string cause = settings_obstacle(node.context); !cause.empty()) {
-    return cause;
-  }
   if (std::string cause = fork_obstacle(node.context, node.logs); !cause.empty()) {
     return cause;
   }
@@ -320,11 +304,30 @@ std::string own_obstacle(const Node& node, Condition condition) {
   return {};
 }
 
+void mark_as_blocking(const Notice& cause, std::vector<Notice>& notices) {
+  const auto found = std::ranges::find_if(notices, [&cause](const Notice& one) {
+    return one.kind == cause.kind && one.node == cause.node && one.address == cause.address;
+  });
+  if (found != notices.end()) {
+    found->is_blocking = true;
+  }
+}
+
 Obstacle obstacle_of(const Node& node, Condition condition) {
+  if (condition == Condition::StoreDown) {
+    return {"the store cannot be used: " + node.context.state.closed_reason()};
+  }
+  // It goes early, because the advice to use `force` is wrong for a member that only needs repair.
+  if (Obstacle cause = node.context.members.notices().obstacle();
+      !cause.text.empty() && condition != Condition::Starting) {
+    return cause;
+  }
+  if (Obstacle cause = settings_obstacle(node.context); !cause.text.empty()) {
+    return cause;
+  }
   if (std::string cause = own_obstacle(node, condition);
       !cause.empty() || condition == Condition::Left) {
-    const bool is_passing = cause == members::kDrawingIdText;
-    return {std::move(cause), is_passing};
+    return {std::move(cause)};
   }
   if (node.context.roster.has_left()) {
     return {"the keys are handed over, but some member has not yet learned that this node has left",
@@ -461,6 +464,7 @@ Report report_of(const Node& node) {
   const std::vector<Notice> doubts = node.refill.notices();
   if (report.blocked_by.empty() && !doubts.empty()) {
     report.blocked_by = doubts.front().text;
+    obstacle.notice = doubts.front();
     report.is_block_passing =
         node.context.state.has_loaded() && !node.context.clock_watch.is_out_of_range();
   }
@@ -469,6 +473,9 @@ Report report_of(const Node& node) {
     report.store.write_refusal = "it has just rejected a write; check its memory and size limits";
   }
   add_setting_notices(node.context, report.notices);
+  if (obstacle.notice) {
+    mark_as_blocking(*obstacle.notice, report.notices);
+  }
   report.refuses_requests = node.phases.is_undecided() || node.context.members.is_excluded();
   report.replicas = replicas_of(node);
   if (const ring::RingOptions& options = node.context.layout().ring().options();

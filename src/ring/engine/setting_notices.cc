@@ -111,10 +111,10 @@ bool has_outvoted_settings(const NodeContext& node) {
   return 2 * differing > std::ssize(node.roster.others()) + 1;
 }
 
-std::string settings_obstacle(const NodeContext& node) {
+Obstacle settings_obstacle(const NodeContext& node) {
   for (const NodeId id : node.roster.others()) {
     if (has_other_settings(node, id)) {
-      return mismatch_notice(node, id).text;
+      return Obstacle::of(mismatch_notice(node, id));
     }
   }
   return {};

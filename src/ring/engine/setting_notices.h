@@ -18,7 +18,7 @@ bool has_other_settings(const NodeContext& node, NodeId id);
 /// Whether that holds for a majority of the members.
 bool has_outvoted_settings(const NodeContext& node);
 /// Names the first such peer and its setting; empty if there is none.
-std::string settings_obstacle(const NodeContext& node);
+Obstacle settings_obstacle(const NodeContext& node);
 /// Appends a notice for each such peer, and for the differences that the ring tolerates.
 void add_setting_notices(const NodeContext& node, std::vector<Notice>& notices);
 

@@ -284,9 +284,9 @@ std::vector<Notice> Notices::all() const {
   return notices;
 }
 
-std::string Notices::obstacle() const {
+Obstacle Notices::obstacle() const {
   if (const std::optional<Notice> own = about_self()) {
-    return own->text;
+    return Obstacle::of(*own);
   }
   for (const auto& [link, contact] : contacts_.all()) {
     // A probe matters only if it is for the replacement of a member that is away.
@@ -294,17 +294,20 @@ std::string Notices::obstacle() const {
     const std::optional<Notice> notice =
         member == nullptr || member->is_open() ? std::nullopt : about(contact);
     if (notice && (notice->kind != Kind::Replaced || link == contact.node)) {
-      return notice->text;
+      return Obstacle::of(*notice);
     }
   }
   for (const auto& [id, request] : changes_.requests()) {
     if (request.change.kind != Change::Kind::Add) {
       if (std::string cause = changes_.obstacle(request.change); !cause.empty()) {
-        return cause;
+        return {.text = std::move(cause)};
       }
     }
   }
-  return changes_.can_make_first_list() ? std::string(kDrawingIdText) : "";
+  if (changes_.can_make_first_list()) {
+    return {.text = "the members are drawing the ring's id; wait a moment", .is_passing = true};
+  }
+  return {};
 }
 
 Condition Notices::condition_at(NodeId member) const {

@@ -14,10 +14,6 @@
 
 namespace kvferry::convergence::members {
 
-/// The only obstacle() that needs no operator.
-inline constexpr std::string_view kDrawingIdText =
-    "the members are drawing the ring's id; wait a moment";
-
 class Notices {
  public:
   /// All references must outlive the object.
@@ -31,7 +27,7 @@ class Notices {
 
   std::vector<Notice> all() const;
   /// Explains why this node, or a member that it reaches, cannot take part; empty if all can.
-  std::string obstacle() const;
+  Obstacle obstacle() const;
   /// Returns Foreign, Stranger or Mismatched if such a process answers at the member's address, or
   /// else Down.
   Condition condition_at(NodeId member) const;

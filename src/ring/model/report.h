@@ -192,8 +192,18 @@ struct Notice {
   Kind kind = Kind::Stranger;
   std::string node{};  // The name that the host has, or should have.
   std::string address{};
-  std::string text{};    // A sentence with the host, the problem and the way out.
-  std::string tokens{};  // As in MemberReport. It is always set with Proposed.
+  std::string text{};        // A sentence with the host, the problem and the way out.
+  std::string tokens{};      // As in MemberReport. It is always set with Proposed.
+  bool is_blocking = false;  // It is the cause of Report::blocked_by.
+};
+
+/// What keeps a node from working. The text is empty if nothing does.
+struct Obstacle {
+  std::string text{};
+  bool is_passing = false;  // As in Report.
+  std::optional<Notice> notice{};
+
+  static Obstacle of(const Notice& cause) { return {.text = cause.text, .notice = cause}; }
 };
 
 inline constexpr std::array<std::string_view, 11> kNoticeNames = {

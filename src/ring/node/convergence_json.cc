@@ -155,6 +155,7 @@ void visit_fields(Visitor& visit, convergence::Notice& notice) {
   visit("address", notice.address);
   visit("text", notice.text);
   visit.if_present("tokens", notice.tokens);
+  visit.if_present("blocks", notice.is_blocking);
 }
 
 template <typename Visitor>

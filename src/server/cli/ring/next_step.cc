@@ -109,7 +109,7 @@ class StepFinder {
   }
 
   std::optional<NextStep> admit_host() const {
-    const auto notice = std::ranges::find(report_.notices, report_.blocked_by, &Notice::text);
+    const auto notice = std::ranges::find_if(report_.notices, &Notice::is_blocking);
     if (notice == report_.notices.end() || notice->kind == Notice::Kind::Doubt) {
       return std::nullopt;
     }

@@ -75,7 +75,7 @@ TEST_F(StoreTraces, StoresThatHaveTheirMarksWorkTogether) {
 TEST_F(StoreTraces, TakesNoListFromACopyEvenAfterItHasStopped) {
   start(copy_of_b(), peer('c'));
   EXPECT_FALSE(rig_.node.is_open(id('b')));
-  EXPECT_THAT(rig_.node.notices().obstacle(), HasSubstr("another history"));
+  EXPECT_THAT(rig_.node.notices().obstacle().text, HasSubstr("another history"));
   rig_.stop('b');
   EXPECT_EQ(rig_.node.list().version, list_.version);
 }

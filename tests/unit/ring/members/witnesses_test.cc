@@ -73,7 +73,8 @@ TEST_F(Witnesses, AnEmptyNodeTakesAListOnlyOnceASecondMemberHasIt) {
   rig_.open_empty();
   EXPECT_EQ(rig_.node.list().version, list_.version);
   EXPECT_FALSE(rig_.node.is_open(id('b')) || rig_.call(ahead('b')).admits);
-  EXPECT_THAT(rig_.node.notices().obstacle(), HasSubstr("check that the members reach each other"));
+  EXPECT_THAT(rig_.node.notices().obstacle().text,
+              HasSubstr("check that the members reach each other"));
 
   rig_.start("c", restarted(ahead('c')));
   rig_.run();
@@ -136,7 +137,7 @@ TEST_F(Witnesses, ANodeWithDataObjectsOnlyAsPartOfAMajority) {
   start_peers("cd");
   open_with_data();
   EXPECT_FALSE(has_later_list());
-  EXPECT_THAT(rig_.node.notices().obstacle(), HasSubstr("give it an empty store"));
+  EXPECT_THAT(rig_.node.notices().obstacle().text, HasSubstr("give it an empty store"));
   rig_.stop('d');
   EXPECT_TRUE(has_later_list());
 }

@@ -29,7 +29,7 @@ Report serving_ring() {
 Report with_notice(Notice::Kind kind, const std::string& node) {
   Report report = serving_ring();
   report.blocked_by = "it is kept out";
-  report.notices = {{kind, node, "10.0.4.2:8101", report.blocked_by}};
+  report.notices = {{.kind = kind, .node = node, .address = "10.0.4.2:8101", .is_blocking = true}};
   return report;
 }
 
@@ -93,6 +93,7 @@ TEST(NextStep, OffersAForcedFailoverOnlyAfterStartingTheMembersThatAreDown) {
 TEST(NextStep, PrefersAWaitingReplacementToRemovingADeadMember) {
   Report report = with_notice(Notice::Kind::Proposed, "dc1/c/0");
   report.blocked_by.clear();
+  report.notices.front().is_blocking = false;
   report.members[2].condition = Condition::Down;
   EXPECT_THAT(next_step_text(report, "host:1"),
               EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:0\n"));
