@@ -5,6 +5,7 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/store_errors.h"
 #include "ring/engine/state/operation.h"
 #include "ring/engine/state/surroundings.h"
 #include "ring/service/redis_operation.h"
@@ -30,8 +31,7 @@ std::string_view database_refusal(const DatabaseLimits& limits, std::uint32_t da
     return {};
   }
   if (limits.count == 0) {
-    return "ERR kvferry: a ring has only database 0 until it uses protocol 2 and a store is open; "
-           "see `kvferry ring status`";
+    return redis::kOnlyFirstDatabaseError;
   }
   if (std::ranges::count(limits.reserved, database) != 0) {
     return "ERR kvferry: this database is the ring's version_db; select another one";

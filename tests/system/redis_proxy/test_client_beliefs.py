@@ -49,7 +49,7 @@ def test_the_log_warns_once_of_each_limit_of_a_store(tmp_path, io, way):
         assert isinstance(client.value("INCR", "a"), ReplyError)
         for words in [("SET", "k" * 5000, "x"), ("HSET", "hash", "a", "b")] * 2:
             assert isinstance(client.value(*words), ReplyError)
-        assert warnings_with(running.log, "refused a command that the store lacks") == 1
+        assert warnings_with(running.log, "refused a command that the store lacks, HSET,") == 1
         assert warnings_with(running.log, "refused a key that is too long") == 1
         assert "refused a client's database" not in running.log()
 

@@ -49,31 +49,21 @@ std::string_view alternative_to(const redis::Command& command, const RespOptions
 
 }  // namespace
 
-std::optional<Refusal> refusal_in(std::string_view reply) {
-  const auto has = [reply](std::string_view text) {
-    return reply.find(text) != std::string_view::npos;
-  };
-  if (has("kvferry: a key has ")) {
-    return Refusal::KeyLength;
-  }
-  if (has("kvferry: this store holds only strings")) {
-    return Refusal::DataType;
-  }
-  return has(" has only database 0") ? std::optional(Refusal::Database) : std::nullopt;
-}
-
-std::string_view warning_about(Refusal refusal) {
-  switch (refusal) {
-    case Refusal::Database:
+std::string warning_about(const redis::StoreRefusal& refusal) {
+  using Kind = redis::StoreRefusal::Kind;
+  switch (refusal.kind) {
+    case Kind::Database:
       return "refused a client's database, and a library that ignores this goes on in the wrong "
              "one; configure a database that exists";
-    case Refusal::KeyLength:
+    case Kind::KeyLength:
       return "refused a key that is too long for the store; shorten the application's keys";
-    case Refusal::DataType:
+    case Kind::DataType:
       break;
   }
-  return "refused a command that the store lacks, because it holds only strings; use Redis servers "
-         "for other types";
+  return fmt::format(
+      "refused a command that the store lacks, {}, because it holds only strings; for other types, "
+      "use Redis servers, as kvferry ring init --store managed does",
+      capitals_of(refusal.command));
 }
 
 std::string command_refusal(const redis::Command& command, const RespOptions& options) {

@@ -5,21 +5,17 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
 #include "core/protocol/redis_commands/command.h"
+#include "core/protocol/redis_commands/store_errors.h"
 #include "proxy/front/resp_options.h"
 
 namespace kvferry::front {
 
 /// Many libraries swallow these errors, so the log has a warning about the first of each kind.
-enum class Refusal : std::uint8_t { Database, KeyLength, DataType };
-
-/// Returns the kind of a store's error `reply`, if it has one.
-std::optional<Refusal> refusal_in(std::string_view reply);
-std::string_view warning_about(Refusal refusal);
+std::string warning_about(const redis::StoreRefusal& refusal);
 
 /// Returns the error for a command that the command table or `transactions: off` refuses.
 std::string command_refusal(const redis::Command& command, const RespOptions& options);

@@ -323,7 +323,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
     counts.failed.add(1);
     stats().forward_errors.add(part.failure ? 1 : 0);
     stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
-    if (const std::optional<Refusal> refusal = refusal_in(part.bytes)) {
+    if (const auto refusal = redis::store_refusal_in(part.bytes)) {
       warn_once(*refusal);
     }
   }

@@ -185,7 +185,7 @@ class RespClient final : public RespConnection {
   void reset(resp::ReplyWriter& reply);
   void select(Args args, resp::ReplyWriter& reply);
   void on_select_refused(std::string_view database);
-  void warn_once(Refusal refusal);
+  void warn_once(const redis::StoreRefusal& refusal);
   void multi(resp::ReplyWriter& reply);
   void exec(Args args, resp::ReplyWriter& reply);
   bool prepare_login();

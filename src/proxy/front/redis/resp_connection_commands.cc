@@ -107,12 +107,12 @@ void RespClient::select(Args args, ReplyWriter& reply) {
 void RespClient::on_select_refused(std::string_view database) {
   is_in_wrong_database_ = database != std::to_string(database_);
   if (is_in_wrong_database_) {
-    warn_once(Refusal::Database);
+    warn_once({.kind = redis::StoreRefusal::Kind::Database});
   }
 }
 
-void RespClient::warn_once(Refusal refusal) {
-  const unsigned bit = 1U << static_cast<unsigned>(refusal);
+void RespClient::warn_once(const redis::StoreRefusal& refusal) {
+  const unsigned bit = 1U << static_cast<unsigned>(refusal.kind);
   if ((worker().console->logged_refusals.fetch_or(bit) & bit) == 0 &&
       worker().redis_host != nullptr) {
     worker().redis_host->warn(peer_text(session_.peer()), warning_about(refusal));

@@ -13,15 +13,12 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/store_errors.h"
 #include "store/script/runner.h"
 
 namespace kvferry::local {
 
 namespace {
-
-constexpr std::string_view kOnlyStringsHint =
-    "(kvferry: this store holds only strings and lacks this command; for other types and "
-    "functions, use Redis servers, as kvferry ring init --store managed does)";
 
 bool has_good_count(const redis::Command& command, std::span<const std::string_view> args) {
   return redis::has_good_count(command, static_cast<std::uint32_t>(args.size()));
@@ -218,10 +215,7 @@ StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args
     if (script::Runner::takes(*command)) {
       return Outcome::Script;
     }
-    // Clients that probe for a command look for the beginning of Redis's own error.
-    std::string error;
-    redis::append_unknown_command(args, error);
-    reply.error(error.append(kOnlyStringsHint));
+    reply.error(redis::missing_command_error(args));
     return Outcome::Answered;
   }
   if (!has_good_count(*command, args)) {
