@@ -1,7 +1,7 @@
 -- The settings of `luacheck src`, which ./test --full runs.
 max_line_length = 130
 
-files["src/ring/stores/redis_log/lua"] = {
+files["src/ring/stores"] = {
   std = "lua51",
   read_globals = {"KEYS", "cmsgpack", "redis"},
   globals = {"ARGV"},

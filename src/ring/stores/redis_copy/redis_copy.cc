@@ -8,7 +8,7 @@
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/backup.h"
 #include "ring/model/grace.h"
-#include "ring/stores/redis_copy/redis_copy_lua.h"
+#include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 

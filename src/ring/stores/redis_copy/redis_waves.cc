@@ -13,7 +13,6 @@
 
 #include "ring/model/grace.h"
 #include "ring/stores/redis/redis_scripts.h"
-#include "ring/stores/redis_copy/redis_copy_lua.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 

@@ -1,0 +1,14 @@
+-- Returns the commands that the user may not run. A script that met one would stop halfway.
+
+local denied = {}
+for line in string.gmatch(ARGV[1], '[^,]+') do
+  local words = {}
+  for word in string.gmatch(line, '%S+') do
+    words[#words + 1] = word
+  end
+  local is_known, is_allowed = pcall(redis.acl_check_cmd, unpack(words))
+  if not (is_known and is_allowed) then
+    denied[#denied + 1] = words[1]
+  end
+end
+return table.concat(denied, ', ')

@@ -1,0 +1,19 @@
+-- Moves a staged value into place, and sets its record unless `segment` is empty. `expiry` is not above 0 for none. A
+-- transaction would replace the key even if the staged value had been evicted.
+
+local data, versions, key, name, expiry, mark, segment, field, record = unpack(ARGV)
+local call = redis.call
+call('SELECT', versions)
+call('DEL', 'kvf:staging')
+if call('MOVE', name, data) == 0 then
+  return {err = 'ERR kvferry: the store has lost or refused the pieces of the value'}
+end
+call('SELECT', data)
+call('UNLINK', key)
+call('RENAME', name, key)
+if call('TYPE', key).ok == 'hash' then call('HDEL', key, mark) end
+if tonumber(expiry) > 0 then call('PEXPIREAT', key, expiry) else call('PERSIST', key) end
+call('SELECT', versions)
+if record ~= '' then call('HSET', segment, field, record)
+elseif segment ~= '' then call('HDEL', segment, field) end
+return {ok = 'OK'}

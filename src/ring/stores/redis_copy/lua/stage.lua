@@ -1,0 +1,55 @@
+-- Adds the elements from ARGV[12] on to the staged value `previous`, which is then called `name`. It returns 1, or 0 if that
+-- has failed and nothing is left. `command` is "" to discard the value.
+--
+-- A full server takes only a whole value that needs no more memory than the one that it replaces. A hash has the field `mark`
+-- until it is installed, because all its own fields may expire. APPEND refuses to exceed `proto-max-bulk-len`, but a script's
+-- SET does not. A follower can thus copy a string that only its leader's limit has allowed, without which its range would
+-- stall.
+
+local data, versions, key, previous, name, is_last, command, width, has_times, lifetime, mark = unpack(ARGV, 1, 11)
+local call, room = redis.call
+local function fail() call('UNLINK', name, previous == '' and name or previous) return 0 end
+call('SELECT', versions)
+if command == '' then fail() return 1 end
+if previous ~= '' and call('EXISTS', previous) == 0 then return call('EXISTS', name) end
+if type(redis.pcall('SET', 'kvf:staging', '', 'XX')) == 'table' then
+  call('SELECT', data)
+  room = previous == '' and is_last == '1' and call('MEMORY', 'USAGE', key, 'SAMPLES', 0)
+  call('SELECT', versions)
+  if not room then return fail() end
+end
+call('UNLINK', name)
+if previous ~= '' then call('RENAME', previous, name) end
+local function build()
+  if command == 'RESTORE' then
+    local payload = ARGV[12]
+    if previous ~= '' or is_last ~= '1' then call('RPUSH', name, payload) end
+    if is_last ~= '1' then return end
+    payload = previous == '' and payload or table.concat(call('LRANGE', name, 0, -1))
+    call('UNLINK', name)
+    return call('RESTORE', name, 0, payload)
+  elseif command == 'SET' then
+    if previous == '' then return call('SET', name, ARGV[12]) end
+    if type(redis.pcall('APPEND', name, ARGV[12])) == 'number' then return end
+    return call('SET', name, call('GET', name) .. ARGV[12])
+  end
+  width = tonumber(width)
+  if width == 3 then call('HSET', name, mark, '') end
+  local words, swap = {}, command == 'ZADD' and 1 or 0
+  for i = 12, #ARGV, width do
+    words[#words + 1] = ARGV[i + swap]
+    words[#words + 1] = width > 1 and ARGV[i + 1 - swap] or nil
+    if #words >= 1024 or i + width > #ARGV then
+      call(command, name, unpack(words))
+      words = {}
+    end
+  end
+  for i = 12, width == 3 and has_times == '1' and #ARGV or 0, 3 do
+    if ARGV[i + 2] ~= '-1' then call('HPEXPIREAT', name, ARGV[i + 2], 'FIELDS', 1, ARGV[i]) end
+  end
+end
+if not pcall(build) or room and call('MEMORY', 'USAGE', name, 'SAMPLES', 0) - #name > room then
+  return fail()
+end
+call('PEXPIRE', name, lifetime)
+return 1
