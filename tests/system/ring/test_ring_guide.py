@@ -41,9 +41,9 @@ def start_and_write(reader):
 
 
 def change_the_members(reader):
+    reader.follow(document_block(RUNBOOK, "guide-shell"))
     reader.follow(document_block(RUNBOOK, "guide-failure"))
     reader.follow(document_block(RUNBOOK, "guide-replace"))
-    reader.follow(document_block(RUNBOOK, "guide-publish"))
     reader.follow(document_block(RUNBOOK, "guide-add"))
     reader.follow(document_block(RUNBOOK, "guide-remove"))
     assert reader.type("redis-cli -h 10.0.4.2 -p 8102 mget order:1 orders") == '1) "paid"\n2) "1"\n'
@@ -100,6 +100,7 @@ def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reade
     reader.type(document_block(GUIDE, "guide-open-admin"))
     assert [statuses(host) for host in hosts] == [["200", "401", "200"]] * 3
 
+    reader.follow(document_block(RUNBOOK, "guide-shell").partition("$ export")[0])
     reader.type("ssh root@10.0.3.2 systemctl stop kvferry")
     reader.follow(document_block(RUNBOOK, "guide-replace").replace("records: 2", "records: 0"))
     assert statuses("10.0.4.2") == ["200", "401", "200"]

@@ -1,4 +1,4 @@
-"""Types the runbook's rarer procedures beside hosts in network namespaces, where test_ring_guide.py leaves off."""
+"""Types the runbook's rarer procedures beside hosts in network namespaces, each on the guide's ring."""
 
 import os
 import re
@@ -19,8 +19,8 @@ sys.path.insert(0, str(ROOT / "tools"))
 from check_docs import document_block  # noqa: E402
 
 
-@pytest.fixture(name="start_ring")
-def fixture_start_ring(tmp_path, cleanup, request):
+@pytest.fixture(name="reader")
+def fixture_reader(tmp_path, cleanup, request):
     if refusal := namespaces.refusal():
         pytest.skip(f"no namespaces can be made here ({refusal})")
     network = namespaces.Network(10)
@@ -28,18 +28,13 @@ def fixture_start_ring(tmp_path, cleanup, request):
     site = PackagedHosts(tmp_path, network, engine_in_turn(len(request.node.name)))
     cleanup.add(site.stop)
 
-    def start(directory: str, third_host: str) -> Reader:
-        """Starts the ring that the earlier procedures have left in `directory`."""
-        reader = Reader(site)
-        for block in (document_block(GUIDE, "guide-start"), document_block(RUNBOOK, "guide-publish")):
-            for definition in re.findall(r"(?m)^\$ (\w+\(\).*)", block):
-                reader.type(definition)
-        reader.type(f"kvferry ring init --tls --passwords --out {directory} 10.0.1.2:a:dc1 10.0.2.2:b:dc1 {third_host}:c:dc1")
-        reader.type(f"for host in 10.0.1.2 10.0.2.2 {third_host}; do deploy {directory} $host; done; healthy 10.0.1.2")
-        reader.type(f"export REDISCLI_AUTH=$(cat {directory}/app.pw)")
-        assert reader.type("redis-cli -h 10.0.1.2 -p 8102 set order:1 paid") == "OK\n"
-        return reader
-    return start
+    reader = Reader(site)
+    reader.type("kvferry ring init --tls --passwords 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    reader.follow(document_block(GUIDE, "guide-start"))
+    reader.follow(document_block(GUIDE, "guide-write"))
+    in_new_shell = Reader(site)
+    in_new_shell.follow(document_block(RUNBOOK, "guide-shell"))
+    return in_new_shell
 
 
 def members(reader) -> list:
@@ -47,46 +42,42 @@ def members(reader) -> list:
     return sorted(re.findall(r"([\d.]+):8101 +serving", status))
 
 
-def test_a_host_moves_to_a_new_address_with_its_disk(start_ring, tmp_path):
-    reader = start_ring("ring-4", "10.0.4.2")
-    reader.type("ssh root@10.0.4.2 systemctl stop kvferry")
-    (tmp_path / "10.0.4.2/var/lib/kvferry").replace(tmp_path / "10.0.9.2/var/lib/kvferry")
+def test_a_host_moves_to_a_new_address_with_its_disk(reader, tmp_path):
+    reader.type("ssh root@10.0.3.2 systemctl stop kvferry")
+    (tmp_path / "10.0.3.2/var/lib/kvferry").replace(tmp_path / "10.0.9.2/var/lib/kvferry")
     reader.follow(document_block(RUNBOOK, "guide-address"))
     assert members(reader) == ["10.0.1.2", "10.0.2.2", "10.0.9.2"]
     assert reader.type("redis-cli -h 10.0.9.2 -p 8102 get order:1") == '"paid"\n'
 
 
 @pytest.mark.slow
-def test_a_datacenter_is_added_and_dropped(start_ring):
-    reader = start_ring("ring-5", "10.0.9.2")
+def test_a_datacenter_is_added_and_dropped(reader):
     reader.follow(document_block(ROOT / "docs/datacenters.md", "guide-add-datacenter"))
     assert len(members(reader)) == 6
     assert reader.type("redis-cli -h 10.0.7.2 -p 8102 set order:2 sent") == "OK\n"
     reader.follow(document_block(ROOT / "docs/datacenters.md", "guide-drop-datacenter"))
-    assert members(reader) == ["10.0.1.2", "10.0.2.2", "10.0.9.2"]
+    assert members(reader) == ["10.0.1.2", "10.0.2.2", "10.0.3.2"]
     assert reader.type("redis-cli -h 10.0.2.2 -p 8102 mget order:1 order:2") == '1) "paid"\n2) "sent"\n'
 
 
-def test_a_new_admin_token_replaces_the_old_one_on_every_host(start_ring, tmp_path):
-    reader = start_ring("ring-7", "10.0.9.2")
-    old = (tmp_path / "ring-7/admin.pw").read_text().strip()
+def test_a_new_admin_token_replaces_the_old_one_on_every_host(reader, tmp_path):
+    old = (tmp_path / "ring/admin.pw").read_text().strip()
     reader.follow(document_block(RUNBOOK, "guide-token"))
-    new = (tmp_path / "ring-7/admin.pw").read_text().strip()
+    new = (tmp_path / "ring/admin.pw").read_text().strip()
 
     def status(host, token):
         return reader.type(f"curl -so /dev/null -w '%{{http_code}}' -H 'Authorization: Bearer {token}' {host}:9115/metrics")
 
-    for host in ("10.0.1.2", "10.0.2.2", "10.0.9.2"):
+    for host in ("10.0.1.2", "10.0.2.2", "10.0.3.2"):
         wait_for(lambda: status(host, new) == "200", COMMAND_SECONDS, "the new token works")
         assert status(host, old) == "401"
-    reader.type("kvferry ring init --from ring-7 --out next 10.0.5.2:d:dc1")
+    reader.type("kvferry ring init --from ring --out next 10.0.5.2:d:dc1")
     assert (tmp_path / "next/10.0.5.2/admin.pw").read_text().strip() == new
 
 
 @pytest.mark.slow
-def test_the_last_node_serves_after_a_forced_removal_of_the_majority(start_ring, tmp_path):
-    reader = start_ring("ring-7", "10.0.9.2")
-    for host in ("10.0.2.2", "10.0.9.2"):
+def test_the_last_node_serves_after_a_forced_removal_of_the_majority(reader, tmp_path):
+    for host in ("10.0.2.2", "10.0.3.2"):
         pid_file = tmp_path / host / "run/kvferry/pid"
         os.kill(int(pid_file.read_text()), signal.SIGKILL)
         pid_file.unlink()
