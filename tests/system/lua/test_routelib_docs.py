@@ -17,7 +17,7 @@ FILE = re.compile(r"^-- file: .*\n", re.MULTILINE)
 
 
 def blocks():
-    return lua_docs.blocks_of(DOCUMENT, lua_docs.LIBRARY_EXAMPLES)
+    return lua_docs.blocks_of(DOCUMENT, DOCUMENT.parents[1] / "README.md", lua_docs.LIBRARY_EXAMPLES)
 
 
 @pytest.fixture(scope="module")
