@@ -6,19 +6,33 @@ on:
 
 permissions:
   contents: write
+  packages: write
 
 jobs:
   release:
     runs-on: ubuntu-latest
     timeout-minutes: 120
-    container: debian:12
+    container:
+      image: debian:12
+      options: --init  # It reaps the processes of the tests.
     steps:
-      - name: Install git and GitHub's client
-        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates gh
+      - name: Install git, GitHub's client and skopeo
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates gh skopeo
       - uses: actions/checkout@v4
+      - name: Test
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && ./test
       - name: Build the packages and the notes
-        run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && .ci/release "$GITHUB_REF_NAME"
-      - name: Attach them to the release
+        run: .ci/release "$GITHUB_REF_NAME"
+      - name: Publish the image in this repository's registry
+        shell: bash
+        env:
+          TOKEN: ${{ github.token }}
+          REGISTRY: ghcr.io
+        run: |
+          images=(build/release-files/*.oci.tar)
+          skopeo login --username "$GITHUB_ACTOR" --password-stdin "$REGISTRY" <<<"$TOKEN"
+          skopeo copy "oci-archive:${images[0]}" "docker://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+      - name: Attach the files to the release
         env:
           GH_TOKEN: ${{ github.token }}
         run: gh release create "$GITHUB_REF_NAME" --notes-file build/release-notes.md build/release-files/*
