@@ -168,7 +168,8 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
                     .store_bytes = context.state.figures().bytes,
                     .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
                     .is_only_behind = directory.is_only_behind(context.self()),
-                    .site_lags = own_site_lags(context, directory, logs)};
+                    .site_lags = own_site_lags(context, directory, logs),
+                    .orders_remote_writes = context.settings.options.orders_remote_writes};
   }
 }
 

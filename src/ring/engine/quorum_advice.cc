@@ -13,8 +13,9 @@ std::string lost_voters_text(const Node& node, const LogRange& range,
                              const std::vector<std::string>& lost) {
   if (!node.directory.layout()->is_local) {
     return fmt::format(
-        "updates fail because the ordering datacenter {} has no majority; bring it back, or if it "
+        "{} fail because the ordering datacenter {} has no majority; bring it back, or if it "
         "is lost, stop its nodes and run `kvferry ring failover --force ADDRESS {}`",
+        node.context.settings.options.orders_remote_writes ? "writes" : "updates",
         node.directory.ordering().datacenter, node.context.roster.own().entry.datacenter);
   }
   const std::string problem = fmt::format(

@@ -55,6 +55,30 @@ void add_level_notices(const NodeContext& node, const Profiles& profiles, bool P
   }
 }
 
+/// One node without `order_remote_writes` weakens the promises for the clients of all others.
+void add_ordering_notices(const NodeContext& node, std::vector<Notice>& notices) {
+  std::vector<NodeId> with;
+  std::vector<NodeId> without;
+  (node.settings.options.orders_remote_writes ? with : without).push_back(node.self());
+  for (const NodeId id : node.roster.others()) {
+    const NodeStatus* const status = node.peers.status(id);
+    if (status != nullptr && status->plans && node.peers.is_responsive(id)) {
+      (status->plans->orders_remote_writes ? with : without).push_back(id);
+    }
+  }
+  if (with.empty()) {
+    return;
+  }
+  for (const NodeId id : without) {
+    notices.push_back(member_notice(
+        node, Notice::Kind::Settings, id,
+        fmt::format(
+            "lacks order_remote_writes, unlike {}, so its SET and DEL are unordered whenever "
+            "another datacenter has the leaders; add the setting, and restart the node",
+            node.name(with.front()))));
+  }
+}
+
 /// Returns the member's host, or an empty one for loopback, which only nodes of one machine share.
 std::string_view machine_of(const NodeContext& node, NodeId id) {
   const std::string_view address = node.roster.find(id)->address;
@@ -145,6 +169,7 @@ void add_setting_notices(const NodeContext& node, std::vector<Notice>& notices) 
   }
   add_level_notices(node, profiles, &Profile::reads_at_dc_one, "read_consistency", notices);
   add_level_notices(node, profiles, &Profile::writes_at_dc_one, "write_consistency", notices);
+  add_ordering_notices(node, notices);
   add_shared_store_notices(node, profiles, notices);
   const StoreOpening& store = node.state.opening();
   const bool is_redis = store.format.starts_with("redis ") || store.format.starts_with("valkey ");

@@ -90,7 +90,8 @@ struct SiteLag {
   static auto fields(auto& self) { return std::tie(self.datacenter, self.lag_ms); }
 };
 
-/// The fields that protocol 6 adds to a Status, with which the members prepare for one that leaves.
+/// The fields that protocol 6 adds to a Status. With the first six, the members prepare for one
+/// that leaves. The others concern several datacenters.
 struct StatusPlans {
   std::uint64_t departure = 0;   // It identifies the sender's plan to leave, or is 0.
   std::uint64_t copies_for = 0;  // The departure for which the sender makes an early copy.
@@ -100,10 +101,12 @@ struct StatusPlans {
   std::uint64_t room_bytes = kAmpleRoom;
   bool is_only_behind = false;  // As in LogFacts.
   std::vector<SiteLag> site_lags{};
+  bool orders_remote_writes = false;  // As the sender's file has it.
 
   static auto fields(auto& self) {
     return std::tie(self.departure, self.copies_for, self.stage, self.copied_segments,
-                    self.store_bytes, self.room_bytes, self.is_only_behind, self.site_lags);
+                    self.store_bytes, self.room_bytes, self.is_only_behind, self.site_lags,
+                    self.orders_remote_writes);
   }
 };
 

@@ -193,6 +193,26 @@ def test_the_commands_of_status_remove_a_lost_site_and_a_new_one_joins_after_a_f
         assert ring.insist(ring.nodes[-1], "INCR", "orders") == 2
 
 
+def test_status_warns_until_all_nodes_order_remote_writes(tmp_path):
+    with GrowingRing(tmp_path, engine_in_turn(0), "durable", ["a:dc1", "a:dc2"]) as ring:
+        def warnings(node):
+            return [line for line in ring.operate(node, "status").splitlines() if "lacks order_remote_writes" in line]
+
+        def add_setting(node):
+            ring.shut_down(node)
+            node.edit("  convergence: on\n", "  convergence: on\n  order_remote_writes: true\n")
+            ring.start_all([node])
+
+        near, far = ring.start_all().nodes
+        assert warnings(near) == warnings(far) == []
+        add_setting(far)
+        for node in ring.nodes:
+            warning, = ring.wait(lambda node=node: warnings(node), "status warns")
+            assert warning.startswith("warning: " + name_of(near))
+        add_setting(near)
+        assert warnings(near) == warnings(far) == []
+
+
 def test_init_says_which_layout_it_has_written(tmp_path):
     hosts = ["10.0.1.2:a:dc1", "10.0.6.2:a:dc2"]
     assert "dc1 orders" not in init_ring(tmp_path / "one", hosts[0])

@@ -27,6 +27,9 @@ std::uint64_t hash_news(NodeStatus status) {
   status.item_bytes_max.reset();
   if (status.plans) {
     status.plans->copied_segments = status.plans->store_bytes = status.plans->room_bytes = 0;
+    for (SiteLag& site : status.plans->site_lags) {
+      site.lag_ms /= std::milli::den;  // Only whole seconds are news.
+    }
   }
   if (status.tail) {
     status.tail->saved_synced = {};

@@ -238,6 +238,9 @@ JobTracker::Finding JobTracker::examine_addition(const Report& report) const {
     if (!is_subject(member.name, member.address) || member.condition == Condition::Left) {
       continue;
     }
+    if (member.condition == Condition::Down) {
+      return {Activity::Working, name + " is a member, but has not answered yet"};
+    }
     const std::string state = fmt::format("{} is {}", name, name_of(member.condition));
     return member.condition == Condition::Serving
                ? Finding{Activity::Done, fmt::format("{}; records: {}", state, member.records)}

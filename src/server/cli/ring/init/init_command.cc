@@ -208,7 +208,8 @@ class RingInit {
     }
     if (request_.setup.orders_remote_writes && !std::exchange(setup_.orders_remote_writes, true)) {
       warnings_.emplace_back(
-          "a running node gets --order-remote-writes only when it restarts with its new file");
+          "the running nodes lack --order-remote-writes; add 'order_remote_writes: true' to their "
+          "files, and restart them one at a time");
     }
     if (!request_.setup.ordering_datacenter.empty()) {
       setup_.ordering_datacenter = request_.setup.ordering_datacenter;
@@ -449,7 +450,7 @@ void print_steps_of_change(const RingSetup& setup, const std::string& out, std::
   for (const ring::RingNode& node : std::span(setup.nodes).last(added)) {
     fmt::print("  kvferry ring add {}{}\n", console, base::terminal_safe(seed_line(node)));
   }
-  fmt::print("Running nodes need only the file '{}', and no restart.\n", kSeedFileName);
+  fmt::print("To learn the hosts, running nodes need only the file '{}'.\n", kSeedFileName);
 }
 
 std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ring& ring) {
