@@ -144,7 +144,7 @@ class Decoder {
     if (!get_length(length)) {
       return false;
     }
-    text = {rest_.data(), length};
+    text = {rest_.data(), length};  // NOLINT(bugprone-suspicious-stringview-data-usage): has a size
     rest_.remove_prefix(length);
     return true;
   }

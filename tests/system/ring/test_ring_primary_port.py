@@ -61,7 +61,7 @@ def test_one_node_is_the_primary_and_all_accept_writes(ring):
         assert b",slaves=%d," % len(replicas) in ring.ask_sentinel(node, "INFO")
         with ring.named_client(node) as client, ring.client(node) as ordinary:
             ring.reload(node)
-            info = [word for word in client.value("INFO", "replication").decode().split() if not word.startswith("master_replid:")]
+            info = [word for word in client.value("INFO", "replication").decode().split() if "master_replid:" not in word]
             assert info[2:-1] == (["role:master"] if node is primary else [
                 "role:slave", "master_host:" + primary.peer_host, "master_port:%d" % primary.named_port,
                 "master_link_status:up"]) + ["connected_slaves:0"]
