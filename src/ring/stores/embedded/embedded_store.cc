@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/embedded/embedded_channel.h"
@@ -191,10 +192,10 @@ class EmbeddedTableStore final : public TableStore {
   }
 
   StoreChannel& channel() noexcept override { return channel_; }
-  Items* direct_items(std::size_t finished_groups) override {
-    if (!items_ || channel_.group_count() != finished_groups) {
-      return nullptr;
-    }
+  bool is_direct() const noexcept override { return items_.has_value(); }
+  std::size_t outstanding_groups() const noexcept override { return channel_.group_count(); }
+  Items* direct_items() override {
+    KVF_CHECK(items_.has_value());
     items_->begin();
     return &*items_;
   }

@@ -284,6 +284,26 @@ void TableStore::set_hard_state(const LogWork& work) {
   }
 }
 
+template <typename Result, typename Run>
+void TableStore::run_directly(Done<Result> done, Run run) {
+  auto run_now = [this, task = std::move(run)]() mutable {
+    Items& items = *direct_items();
+    Result result = task(items);
+    items.set_isolated(false);
+    return result;
+  };
+  if (!gate_.is_held() && outstanding_groups() == finished_groups_) {
+    answer_later(run_now(), std::move(done));
+    return;
+  }
+  // The work waits, because the channel would let other threads read between its commands.
+  gate_.send(channel(), {}, 0, true,
+             [this, task = std::move(run_now), finish = std::move(done)](Replies replies) mutable {
+               finish(replies.is_lost ? Result{StoreOutcome::Failed} : task());
+               gate_.release(channel(), replies.is_lost);
+             });
+}
+
 void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   TableRoom room(table_, table_room_bytes(), work);
   if (!work.is_forced && !room.fits<LogRequest>(work)) {
@@ -291,19 +311,19 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
     return;
   }
   Refusals refusals = room.admit(work, dialect_, context_.options.is_redis);
-  Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_);
-  if (items == nullptr) {
+  if (!is_direct()) {
     std::make_shared<Rounds>(*this, work, std::move(refusals), std::move(done))->send();
     return;
   }
-  StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refusals),
-                            ScriptSetting::of(context_.options));
-  execution.run_all(*items, [](const StringExecution::Cursor& /*at*/) { return true; });
-  items->set_isolated(false);
-  if (!work.hard_state.empty()) {
-    set_hard_state(work);
-  }
-  answer_later(execution.take_result(), std::move(done));
+  run_directly(std::move(done), [this, work, refused = std::move(refusals)](Items& items) mutable {
+    StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refused),
+                              ScriptSetting::of(context_.options));
+    execution.run_all(items, [](const StringExecution::Cursor& /*at*/) { return true; });
+    if (!work.hard_state.empty()) {
+      set_hard_state(work);
+    }
+    return execution.take_result();
+  });
 }
 
 void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
@@ -311,15 +331,17 @@ void TableStore::apply(const LogWork& work, Done<LogApplied> done) {
     answer_later(LogApplied{.outcome = StoreOutcome::Rejected}, std::move(done));
     return;
   }
-  StringApplication application(work, context_.options.is_redis, unix_ms());
-  if (Items* const items = gate_.is_held() ? nullptr : direct_items(finished_groups_)) {
-    LogApplied applied = application.run(*items);
-    application.discard_missed(*items);
-    items->set_isolated(false);
-    set_hard_state(work);
-    answer_later(std::move(applied), std::move(done));
+  if (is_direct()) {
+    run_directly(std::move(done), [this, work](Items& items) {
+      StringApplication application(work, context_.options.is_redis, unix_ms());
+      LogApplied applied = application.run(items);
+      application.discard_missed(items);
+      set_hard_state(work);
+      return applied;
+    });
     return;
   }
+  StringApplication application(work, context_.options.is_redis, unix_ms());
   Pipeline pipeline(*this);
   // Work with edits runs alone, because no other operation may see what a missed edit leaves
   // behind. A failed overwrite leaves nothing.

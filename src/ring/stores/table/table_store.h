@@ -51,9 +51,12 @@ class TableStore : public ServerStore {
       : context_(context), dialect_(dialect) {}
 
   virtual StoreChannel& channel() noexcept = 0;
-  /// Returns the items if they can be used directly, and otherwise null. That needs a channel with
-  /// no more than `finished_groups` outstanding groups, because any other has yet to use the table.
-  virtual Items* direct_items(std::size_t /*finished_groups*/) { return nullptr; }
+  /// Whether the log's operations call direct_items() instead of sending commands.
+  virtual bool is_direct() const noexcept { return false; }
+  /// Begins an operation on the items. REQUIRES: is_direct().
+  virtual Items* direct_items() { return nullptr; }
+  /// Returns how many groups of the channel await their callback. REQUIRES: is_direct().
+  virtual std::size_t outstanding_groups() const noexcept { return 0; }
 
   VersionTable& table() noexcept { return table_; }
   /// Sends a group of commands behind those of all earlier operations.
@@ -138,6 +141,9 @@ class TableStore : public ServerStore {
   }
   /// The log's operations reserve nothing, so those of several ranges can together exceed the cap.
   std::uint64_t table_room_bytes() const noexcept;
+  /// Answers with `run(items)` once all earlier operations have used the table.
+  template <typename Result, typename Run>
+  void run_directly(Done<Result> done, Run run);
   LogApplied on_applied(const LogWork& work, Replies replies);
 
   const StoreContext& context_;

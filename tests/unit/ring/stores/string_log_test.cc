@@ -1,8 +1,10 @@
 // execute() and apply() of the stores that hold only strings.
+#include <atomic>
 #include <fmt/format.h>
 #include <random>
 #include <sstream>
 #include <sys/resource.h>
+#include <thread>
 
 #include "ring/model/batch.h"
 #include "ring/stores/table/version_table.h"
@@ -314,6 +316,46 @@ TEST_P(StringLog, AnEarlierLoadSeesNeitherTheValueNorTheVersionOfLaterWork) {
   EXPECT_EQ(loaded.result.outcome, StoreOutcome::Done);
   EXPECT_TRUE(loaded.result.item.version.is_zero());
   EXPECT_FALSE(loaded.result.item.is_present());
+}
+
+TEST(StringLogIsolation, AnotherThreadSeesNoHalfOfATransactionThatFollowsAnotherOperation) {
+  Node leader(rig::kEmbeddedRedis);
+  Node follower(rig::kEmbeddedRedis);
+  Lines transaction(200, "+INCR kmiddle");
+  transaction.front() = "INCR kfirst";
+  transaction.back() = "+INCR klast";
+  for (Node* const watched : {&leader, &follower}) {
+    std::atomic<int> reads = 0;
+    std::atomic<int> halves = 0;
+    const std::jthread reader([&](const std::stop_token& stop) {
+      const base::MemoryBudget budget(0);
+      local::RedisStoreTarget target(watched->embedded.redis_server().store(), budget);
+      const std::array<std::string_view, 3> words = {"MGET", "kfirst", "klast"};
+      for (std::string reply; !stop.stop_requested(); ++reads) {
+        const std::string_view values = target.run_now(words, 0, target.now_ms(), reply).substr(4);
+        halves += values.starts_with(values.substr(values.size() / 2)) ? 0 : 1;
+      }
+    });
+    for (int round = 0; round < 100 || reads < 1000; ++round) {
+      watched->store->save("state", [](StoreOutcome /*outcome*/) {});
+      ASSERT_EQ(leader.lead(transaction).size(), transaction.size());
+      ASSERT_EQ(follower.follow(leader.effects()).outcome, StoreOutcome::Done);
+    }
+    EXPECT_EQ(halves, 0);
+  }
+  EXPECT_EQ(follower.describe("klast"), leader.describe("klast"));
+}
+
+TEST(StringLogIsolation, WorkThatWaitsFailsWithoutEffectIfTheStoreCloses) {
+  Node node(rig::kEmbeddedRedis);
+  node.store->save("state", [](StoreOutcome /*outcome*/) {});
+  Awaited<LogExecuted> lost;
+  node.store->execute(node.work_of(requests_of({"INCR k"})), lost.callback());
+  node.store->begin_refill(false);
+  node.await_reopening();
+  EXPECT_TRUE(lost.is_done);
+  EXPECT_EQ(lost.result.outcome, StoreOutcome::Failed);
+  EXPECT_THAT(node.lead({"INCR k"}), ElementsAre(":1\r\n"));
 }
 
 TEST(StringLogPaths, TheEffectsOfARedisLeaderRun) {
