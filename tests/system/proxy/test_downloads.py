@@ -1,6 +1,7 @@
 """One client's large reply delays no other client, and keeps to the memory limit."""
 
 import time
+from concurrent import futures
 
 import pytest
 
@@ -130,10 +131,18 @@ def test_a_route_refuses_the_part_of_a_reply_that_would_break_the_limit(backend,
     proxy = start_route(kvferry, route, backend, backend)
     client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
     client.send(backend.download(400)[0])
-    wait_idle(proxy, backend.server)
-    wire(proxy.port(), seconds=SECONDS).ask(*backend.write())
-    while (line := client.receive_line()).startswith(b"VALUE"):
-        assert line + client.receive(len(VALUE) + 2) == ITEM
+
+    def write_behind():
+        wait_idle(proxy, backend.server)
+        wire(proxy.port(), seconds=SECONDS).ask(*backend.write())
+
+    # The client reads a value per second meanwhile, because a route closes one that reads nothing for 10 seconds.
+    with futures.ThreadPoolExecutor() as threads:
+        written = threads.submit(write_behind)
+        while (line := client.receive_line()).startswith(b"VALUE"):
+            futures.wait([written], timeout=1)
+            assert line + client.receive(len(VALUE) + 2) == ITEM
+        written.result()
     assert line.startswith((b"SERVER_ERROR", b"-OVERLOAD")) and b"memory_limit" in line
     assert IS_SANITIZED or proxy.process.peak_rss_kb() - before < 64 << 10
     client.ask(*backend.read)

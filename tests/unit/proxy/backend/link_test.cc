@@ -173,20 +173,21 @@ TEST_P(LinkTest, AnIdleCloseIsNoFailure) {
 }
 
 TEST_P(LinkTest, TheSinkPausesAndResumes) {
+  const std::string reply = "VALUE a 0 3000000\r\n" + test::pattern(3'000'000) + "\r\nEND\r\n";
+  rig_.run_turns(1);  // The loop reads the clock once per turn.
+  const base::SteadyTime begin = loop().now();
   Outcome& a = get("a");
   Outcome& b = get("b");
   a.pauses_left = 1;
   expect_received("get a\r\nget b\r\n");
-  const std::string reply = "VALUE a 0 3000000\r\n" + test::pattern(3'000'000) + "\r\nEND\r\n";
   peer().send(reply + "END\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_paused; }));
-  const base::SteadyTime begin = loop().now();
   const int parts = a.parts;
   rig_.run_for(base::Millis(20));
   EXPECT_EQ(a.parts, parts);
   EXPECT_TRUE(link_->is_paused());
   EXPECT_FALSE(b.is_done);
-  // The loop runs on the real clock: a busy machine makes the pause as long as it likes.
+  // The notice counts from the start of the request, and a busy machine may need that long.
   if (loop().now() - begin < kStallNotice) {
     EXPECT_EQ(host_.stalled, 0);
   }
