@@ -21,8 +21,10 @@ for number in itertools.count():
         client = client or connect()
         client.set(f"{sys.argv[1]}:{number}", number)
         print("acknowledged", number, flush=True)
-    except (RedisError, RedisClusterException) as error:
+    except (RedisError, RedisClusterException, IndexError) as error:
         print("failed", number, error, flush=True)
-        if "cannot pickle" in str(error):
-            client = None  # Release 4.3 fails to copy its own options when it reloads the map after a node has died.
+        # When release 4.3 reloads the map after a node has died, it can fail to copy its own options. It also keeps the old
+        # roles of the nodes, and so finds no primary if all of them were replicas.
+        if "cannot pickle" in str(error) or isinstance(error, IndexError):
+            client = None
     time.sleep(0.05)
