@@ -199,6 +199,38 @@ TEST(Scale, IdleTrafficDoesNotGrowWithTheRing) {
   EXPECT_EQ(ring.finish(), "");
 }
 
+TEST(Scale, TheVaryingLagOfASiteIsNoNewsForAllMembers) {
+  constexpr int kWrites = 100;
+  std::size_t statuses = 0;
+  LargeRing ring(24);
+  const std::size_t leader = ring.leader().address.machine;
+  ring.cluster.fabric().add_hook([&](Transmission& message) {
+    if (message.from == leader && message.type == MessageType::Status && !message.is_reply) {
+      ++statuses;
+    }
+    // The second half of the nodes forms the other two sites.
+    if (message.type == MessageType::Log && message.to >= 12) {
+      message.delay += Millis(150);
+    }
+  });
+  const auto count_statuses = [&](bool is_writing) {
+    statuses = 0;
+    for (int i = 0; i < kWrites; ++i) {
+      if (is_writing) {
+        ring.simulation.clients().send(ring.cluster.machine(leader),
+                                       {.kind = Command::Kind::Append, .keys = {kKey}},
+                                       ring::Consistency::DcQuorum);
+      }
+      ring.run_for(Millis(130));
+    }
+    return static_cast<double>(statuses);
+  };
+  const double idle = count_statuses(false);
+  EXPECT_GT(idle, 0);
+  EXPECT_LE(count_statuses(true), 1.3 * idle);
+  EXPECT_EQ(ring.finish(), "");
+}
+
 TEST(Scale, AStrangersClientWaitsNoLongerForAFailedLeaderThanIfAllNodesWereAsked) {
   const std::map<std::string, std::function<void(LargeRing&)>> faults = {
       {"killed", [](LargeRing& ring) { ring.cluster.kill(ring.leader()); }},

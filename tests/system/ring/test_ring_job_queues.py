@@ -1,6 +1,7 @@
 """Job queues lose no acknowledged job while nodes are killed and stores are emptied, one at a time."""
 
 import os
+import time
 
 import pytest
 
@@ -8,6 +9,7 @@ from support.faulty_ring import FaultyRing, killed, store_emptied
 from support.frameworks import QUEUES, JobQueue, haproxy, url_of
 from support.job_queues import BACKLOG, POPPED_JOBS_MAX, drain, run_jobs_through, stores_are_equal
 from support.ports import free_port
+from support.sentinel_ring import SentinelRing
 
 JOBS, ROUNDS = (10000, 2) if os.environ.get("KVFERRY_SLOW") else (200, 1)
 FAULTS_PER_ROUND = 4
@@ -55,3 +57,15 @@ def test_no_acknowledged_job_is_lost(tmp_path, io, framework):
                 strike(killed, node, 3 * BACKLOG)
                 drain(queue, missing + POPPED_JOBS_MAX[framework])
         ring.wait(lambda: stores_are_equal(ring), "all stores hold the same data")
+
+
+def test_an_idle_rq_worker_with_the_guides_options_follows_a_failover(tmp_path, io):
+    with SentinelRing(tmp_path, io, has_primary_port=True) as ring:
+        primary = ring.start_all().wait_primary()
+        with JobQueue("rq", tmp_path, "", SENTINELS=ring.sentinels()) as queue:
+            queue.start_worker()
+            drain(queue, 0)
+            time.sleep(6)  # That is longer than the timeout which the guide gives to other clients.
+            with killed(ring, primary):
+                ring.wait_primary()
+                drain(queue, 0)

@@ -5,13 +5,18 @@ import sys
 import time
 
 import rq.results  # noqa: F401  (Each forked child would import it again.)
-from redis import Redis
+from redis import Redis, Sentinel
 from rq import Queue, Retry, Worker
 from rq.command import send_stop_job_command
 
 import job_steps
 
-connection = Redis.from_url(os.environ["REDIS_URL"])
+if "SENTINELS" in os.environ:
+    sentinels = [address.split(":") for address in os.environ["SENTINELS"].split(",")]
+    timeout = None if sys.argv[1] == "work" else 5
+    connection = Sentinel(sentinels, socket_timeout=timeout, sentinel_kwargs={"socket_timeout": 1}).master_for("ring")
+else:
+    connection = Redis.from_url(os.environ["REDIS_URL"])
 queue = Queue(connection=connection)
 
 

@@ -163,6 +163,9 @@ TEST_F(JobTrackerAddTest, EndsWhenTheMemberServesAtTheNewAddress) {
   report_.members[1].condition = Condition::Serving;
   EXPECT_EQ(state_after(tracker), State::Running);
   report_.members[1].address = kNewHost;
+  report_.members[1].condition = Condition::Down;
+  EXPECT_EQ(state_after(tracker), State::Running);
+  EXPECT_EQ(text_, "dc1/a/9 is a member, but has not answered yet");
   report_.members[1].condition = Condition::Recovering;
   EXPECT_EQ(state_after(tracker), State::Running);
   EXPECT_EQ(state_after(tracker, 10 * JobTracker::kAdmissionTimeMax), State::Running);
