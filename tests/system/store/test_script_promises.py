@@ -416,6 +416,7 @@ def test_a_script_that_would_exhaust_the_stack_gets_an_error(client, script):
     assert client.value("EVAL", "return 1", 0) == 1
 
 
+@pytest.mark.skipif(os.environ.get("KVFERRY_BUILD") == "tsan", reason="under ThreadSanitizer, the CPU limit can come first")
 def test_a_script_can_publish_only_so_much(kvferry, redis_wire):
     client = redis_wire(kvferry(cache_pool()).port(), seconds=PATIENCE_SECONDS)
     script = "local text = string.rep('x', 1e5) for i = 1, 1000 do redis.call('PUBLISH', 'nobody', text) end"
