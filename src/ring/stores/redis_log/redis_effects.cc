@@ -23,6 +23,10 @@ namespace {
 using redis::Id;
 using redis::Trait;
 
+/// The move of a larger element stays whole. Its entry has the element in the reply already, and
+/// must fit into one message.
+constexpr std::size_t kMovedElementBytesMax = std::size_t{16} << 20;
+
 /// Returns the words from `begin` up to the first one that is not among `names`.
 RedisWords leading_options(RedisWords words, std::size_t begin,
                            std::initializer_list<std::string_view> names) noexcept {
@@ -55,6 +59,11 @@ bool has_only_unchanged_fields(std::string_view reply) noexcept {
     }
   }
   return cursor.is_over();
+}
+
+/// `side` is an argument of LMOVE that the server has accepted as LEFT or RIGHT.
+bool is_left(std::string_view side) noexcept {
+  return resp::is_word(side.substr(0, 1), "l");
 }
 
 }  // namespace
@@ -252,9 +261,6 @@ void RedisEffects::derive_by_name() {
       // before the follower copies it.
       report(Effect::Kind::Update, write_->bytes, write_->reply);
       break;
-    case Id::Smove:
-      derive_set_move();
-      break;
     case Id::Spop:
       derive_pop();
       break;
@@ -262,18 +268,49 @@ void RedisEffects::derive_by_name() {
     case Id::Xtrim:
       derive_trim();
       break;
-    case Id::Lmpop:
-    case Id::Zmpop:
-      derive_multi_pop();
-      break;
-    case Id::Xreadgroup:
-      derive_group_read();
-      break;
     case Id::Xclaim:
       derive_claim();
       break;
     case Id::Xautoclaim:
       derive_autoclaim();
+      break;
+    default:
+      derive_for_several_keys();
+  }
+}
+
+// An effect has one key wherever that is possible. A follower can then apply it to the keys that it
+// has, while it copies the others. Blocking commands come from transactions and scripts.
+void RedisEffects::derive_for_several_keys() {
+  const RedisWords words = write_->words;
+  switch (write_->command->id) {
+    case Id::Lmove:
+    case Id::Blmove:
+      derive_list_move(is_left(words[3]), is_left(words[4]));
+      break;
+    case Id::Rpoplpush:
+    case Id::Brpoplpush:
+      derive_list_move(false, true);
+      break;
+    case Id::Smove:
+      derive_set_move();
+      break;
+    case Id::Lmpop:
+    case Id::Zmpop:
+      derive_multi_pop(words[0], words.subspan(1));
+      break;
+    case Id::Blmpop:
+    case Id::Bzmpop:
+      derive_multi_pop(words[0].substr(1), words.subspan(2));
+      break;
+    case Id::Blpop:
+    case Id::Brpop:
+    case Id::Bzpopmin:
+    case Id::Bzpopmax:
+      derive_blocking_pop();
+      break;
+    case Id::Xreadgroup:
+      derive_group_read();
       break;
     default:
       derive_other();
@@ -436,28 +473,62 @@ bool RedisEffects::narrow_to(std::string_view key) {
   return found != write_->keys.end();
 }
 
-void RedisEffects::derive_multi_pop() {
-  const RedisWords words = write_->words;
+void RedisEffects::report_on(std::string_view key) {
+  if (narrow_to(key)) {
+    report_words(Effect::Kind::KeepsExpiry);
+  } else {
+    report_opaque(write_->keys);
+  }
+}
+
+void RedisEffects::derive_multi_pop(std::string_view name, RedisWords arguments) {
   const std::optional<std::string_view> key = first_text_in(write_->reply);
-  const std::size_t options_at = 2 + base::leading_number(words[1]);
-  if (!key || options_at > words.size() || !narrow_to(*key)) {
+  const std::size_t options_at = 1 + base::leading_number(arguments[0]);
+  if (!key || options_at > arguments.size()) {
     report(Effect::Kind::Opaque);
     return;
   }
-  words_ = {words[0], "1", *key};
-  add_words(words.subspan(options_at));
-  report_words(Effect::Kind::KeepsExpiry);
+  words_ = {name, "1", *key};
+  add_words(arguments.subspan(options_at));
+  report_on(*key);
 }
 
-// If the destination already had the member, the effect only removes it from the source. The
-// destination must stay unchanged for a transaction that watches it.
+void RedisEffects::derive_blocking_pop() {
+  if (const std::optional<std::string_view> key = first_text_in(write_->reply)) {
+    words_ = {write_->words[0].substr(1), *key};
+    report_on(*key);
+  } else {
+    report(Effect::Kind::Opaque);
+  }
+}
+
+// The push comes first, as it does in the server's keyspace notifications. A move within one key
+// stays whole, because its pop alone could delete the key and its expiry.
+void RedisEffects::derive_list_move(bool pops_left, bool pushes_left) {
+  const RedisWords words = write_->words;
+  const std::optional<std::string_view> element = resp::bulk_of(write_->reply);
+  if (!element || element->size() > kMovedElementBytesMax || words[1] == words[2]) {
+    report(Effect::Kind::Update, write_->bytes);
+    return;
+  }
+  words_ = {pushes_left ? "LPUSH" : "RPUSH", words[2], *element};
+  report_on(words[2]);
+  words_ = {pops_left ? "LPOP" : "RPOP", words[1]};
+  report_on(words[1]);
+}
+
+// A move within one set changes nothing. A destination that already had the member must stay
+// unchanged for a transaction that watches it.
 void RedisEffects::derive_set_move() {
   const RedisWords words = write_->words;
+  if (words[1] == words[2]) {
+    return;
+  }
+  words_ = {"SREM", words[1], words[3]};
+  report_on(words[1]);
   if (write_->may_have_added) {
-    report(Effect::Kind::Update, write_->bytes);
-  } else if (words[1] != words[2] && narrow_to(words[1])) {
-    words_ = {"SREM", words[1], words[3]};
-    report_words(Effect::Kind::KeepsExpiry);
+    words_ = {"SADD", words[2], words[3]};
+    report_on(words[2]);
   }
 }
 

@@ -89,6 +89,7 @@ class RedisEffects {
  private:
   bool has_changed_nothing() const;
   void derive_by_name();
+  void derive_for_several_keys();
   void derive_other();
   void derive_each_key(std::size_t stride);
   void derive_set();
@@ -97,7 +98,10 @@ class RedisEffects {
   void derive_key_expiry();
   void derive_field_expiry();
   void derive_pop();
-  void derive_multi_pop();
+  /// `arguments` begin with the number of keys.
+  void derive_multi_pop(std::string_view name, RedisWords arguments);
+  void derive_blocking_pop();
+  void derive_list_move(bool pops_left, bool pushes_left);
   void derive_set_move();
   void derive_group_read();
   void derive_claiming_read(std::string_view group, std::string_view consumer);
@@ -112,6 +116,8 @@ class RedisEffects {
   std::optional<std::int64_t> probed_time();
   /// Makes `key` the only key of the next effect, or returns false if the write does not name it.
   bool narrow_to(std::string_view key);
+  /// Reports `words_` as an effect on `key` alone, which keeps its expiry.
+  void report_on(std::string_view key);
   /// Reports the XCLAIM in `words_` with a delivery time.
   void report_claim(std::int64_t delivered_at_ms);
   /// Appends the ids of an array of stream entries that exist, or of ids, to `words_`.

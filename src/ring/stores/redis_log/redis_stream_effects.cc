@@ -26,11 +26,15 @@ struct GroupRead {
   bool is_acknowledged = true;
   bool claims = false;
   bool has_other_option = false;
+  RedisWords head{};  // The words up to STREAMS, which is the last.
+  RedisWords keys{};
+  RedisWords ids{};
 };
 
 GroupRead group_read_of(RedisWords words) noexcept {
   GroupRead read;
-  for (std::size_t at = 1; at + 2 < words.size() && !resp::is_word(words[at], "streams"); ++at) {
+  std::size_t at = 1;
+  for (; at + 2 < words.size() && !resp::is_word(words[at], "streams"); ++at) {
     if (resp::is_word(words[at], "group")) {
       read.group = words[at + 1];
       read.consumer = words[at + 2];
@@ -46,6 +50,9 @@ GroupRead group_read_of(RedisWords words) noexcept {
       read.has_other_option = true;
     }
   }
+  read.head = words.first(std::min(at + 1, words.size()));
+  read.ids = words.last((words.size() - read.head.size()) / 2);
+  read.keys = words.subspan(read.head.size(), read.ids.size());
   return read;
 }
 
@@ -131,12 +138,12 @@ bool depends_on_replica(const redis::Command& command, RedisWords words) noexcep
   }
 }
 
-// The command itself moves the group and counts the deliveries. XCLAIM with JUSTID then changes
-// nothing but their time.
+// The command itself, sent for each stream alone, moves the group and counts the deliveries. XCLAIM
+// with JUSTID then changes nothing but their time.
 void RedisEffects::derive_group_read() {
   const GroupRead read = group_read_of(write_->words);
-  const auto ids = write_->words.last(write_->keys.size());
-  if (read.has_other_option || (read.claims && std::ranges::count(ids, ">") != std::ssize(ids))) {
+  if (read.has_other_option ||
+      (read.claims && std::ranges::count(read.ids, ">") != std::ssize(read.ids))) {
     report(Effect::Kind::Opaque);
     return;
   }
@@ -144,8 +151,11 @@ void RedisEffects::derive_group_read() {
     derive_claiming_read(read.group, read.consumer);
     return;
   }
-  report(write_->keys.size() == 1 ? Effect::Kind::KeepsExpiry : Effect::Kind::Update,
-         write_->bytes);
+  for (std::size_t i = 0; i < read.keys.size(); ++i) {
+    words_.assign(read.head.begin(), read.head.end());
+    words_.insert(words_.end(), {read.keys[i], read.ids[i]});
+    report_on(read.keys[i]);
+  }
   const std::optional<std::int64_t> now_ms = probed_time();
   resp::ReplyCursor streams(write_->reply);
   std::int64_t count = 0;

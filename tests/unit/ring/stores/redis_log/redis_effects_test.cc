@@ -202,6 +202,32 @@ TEST_P(RedisEffectsOf, AWriteThatChangesNothingAreNone) {
   EXPECT_THAT(node.records_beside("none"), IsEmpty());
 }
 
+/// Returns the kind of each effect, and the step and expiry that each of its keys had before.
+std::vector<std::string> outlines_of(const std::vector<Effect>& effects) {
+  std::vector<std::string> outlines;
+  for (const Effect& effect : effects) {
+    std::string& text = outlines.emplace_back(1, "OKU?"[static_cast<int>(effect.kind)]);
+    for (const EffectKey& key : effect.keys) {
+      text += (key.is_written ? " writes " : " reads ") + std::string(key.name) +
+              std::to_string(key.version.stamp.time) + "@" + std::to_string(key.expiry);
+    }
+  }
+  return outlines;
+}
+
+std::vector<std::string> commands_of(const std::vector<Effect>& effects) {
+  std::vector<std::string> commands;
+  std::vector<std::string_view> words;
+  for (const Effect& effect : effects) {
+    EXPECT_TRUE(resp::split_words(effect.command, words));
+    std::string& text = commands.emplace_back();
+    for (const std::string_view word : words) {
+      text.append(text.empty() ? "" : " ").append(word);
+    }
+  }
+  return commands;
+}
+
 TEST_P(RedisEffectsOf, AWriteNameItsKeysAsTheyWere) {
   LogNode node;
   node.lead({"SET a 1 PXAT 4000000000000", "SET u 1", "SET v 1"});
@@ -210,19 +236,100 @@ TEST_P(RedisEffectsOf, AWriteNameItsKeysAsTheyWere) {
        "APPEND b 1",
        "DEL b none",
        {"EVAL", "redis.call('COPY', 'v', 'u', 'REPLACE') redis.call('INCR', 'u')", "1", "a"}});
-  std::vector<std::string> found;
-  for (const Effect& effect : node.effects) {
-    std::string& text = found.emplace_back(1, "OKU?"[static_cast<int>(effect.kind)]);
-    for (const EffectKey& key : effect.keys) {
-      text += (key.is_written ? " writes " : " reads ") + std::string(key.name) +
-              std::to_string(key.version.stamp.time) + "@" + std::to_string(key.expiry);
-    }
-  }
-  EXPECT_THAT(found, ElementsAre("U reads a1@4000000000000 writes b0@-2",
-                                 "K writes b2@4000000000000", "O writes b2@-1", "O writes none0@-1",
-                                 "U writes u1@-1 reads v1@-1", "O writes u2@-1"));
+  EXPECT_THAT(outlines_of(node.effects),
+              ElementsAre("U reads a1@4000000000000 writes b0@-2", "K writes b2@4000000000000",
+                          "O writes b2@-1", "O writes none0@-1", "U writes u1@-1 reads v1@-1",
+                          "O writes u2@-1"));
   EXPECT_EQ(node.step_of("a"), 1U);
   EXPECT_EQ(node.step_of("v"), 1U);
+}
+
+TEST_P(RedisEffectsOf, AMoveAreOneForEachKey) {
+  using Texts = std::vector<std::string>;
+  const std::vector<std::tuple<const char*, Texts, Texts>> moves = {
+      {"LMOVE l m left RIGHT",
+       {"RPUSH m 1", "LPOP l"},
+       {"K writes m0@-2", "K writes l1@4000000000000"}},
+      {"LMOVE l m RIGHT Left",
+       {"LPUSH m 3", "RPOP l"},
+       {"K writes m2@-1", "K writes l2@4000000000000"}},
+      {"RPOPLPUSH m l", {"LPUSH l 1", "RPOP m"}, {"K writes l3@4000000000000", "K writes m3@-1"}},
+      {"SMOVE s t x", {"SREM s x", "SADD t x"}, {"K writes s1@4000000000000", "K writes t0@-2"}}};
+  for (const Way way : kWays) {
+    LogNode leader;
+    LogNode follower;
+    leader.lead(
+        {"RPUSH l 1 2 3", "SADD s x y", "PEXPIREAT l 4000000000000", "PEXPIREAT s 4000000000000"});
+    expect_to_follow(leader, follower);
+    for (const auto& [line, commands, outlines] : moves) {
+      SCOPED_TRACE(testing::PrintToString(called(way, line)));
+      leader.lead_one(called(way, line));
+      EXPECT_EQ(commands_of(leader.effects), commands);
+      EXPECT_EQ(outlines_of(leader.effects), outlines);
+      expect_to_follow(leader, follower);
+    }
+  }
+}
+
+TEST_P(RedisEffectsOf, AMoveOfTheLastElementLeaveEachKeyItsOwnExpiry) {
+  for (const Way way : kWays) {
+    LogNode leader;
+    LogNode follower;
+    leader.lead({{"RPUSH", "l", ""}, "EXPIRE l 900", called(way, "RPOPLPUSH l l")});
+    EXPECT_EQ(commands_of(leader.effects).back(), "RPOPLPUSH l l");
+    expect_to_follow(leader, follower);
+    EXPECT_NE(follower.ask("TTL l"), ":-1\r\n");
+    leader.lead({called(way, "RPOPLPUSH l m"), called(way, "RPOPLPUSH m l")});
+    expect_to_follow(leader, follower);
+    EXPECT_EQ(follower.ask("TTL l"), ":-1\r\n");
+    EXPECT_EQ(follower.ask("LRANGE l 0 -1"), "*1\r\n$0\r\n\r\n");
+  }
+}
+
+TEST_P(RedisEffectsOf, AMoveOfAnElementAbove16MiBAreTheCommandItself) {
+  constexpr std::size_t kLimit = std::size_t{16} << 20;
+  LogNode node;
+  node.ask({"LPUSH", "l", std::string(kLimit, 'x'), std::string(kLimit + 1, 'x')});
+  node.lead_one("RPOPLPUSH l m");
+  EXPECT_EQ(node.effects.size(), 2U);
+  node.lead_one("RPOPLPUSH l m");
+  EXPECT_THAT(commands_of(node.effects), ElementsAre("RPOPLPUSH l m"));
+}
+
+TEST_P(RedisEffectsOf, AMoveReachOneKeyAfterTheOtherHasExpired) {
+  LogNode leader;
+  LogNode follower;
+  leader.lead({"RPUSH brief 1 2", "RPUSH from 3 4", "PEXPIRE brief 100", "RPOPLPUSH brief to",
+               "RPOPLPUSH from brief"});
+  while (leader.ask("EXISTS brief") != ":0\r\n") {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  for (const std::size_t missed : follower.follow(leader).missed) {
+    EXPECT_THAT(leader.effects.at(missed).keys,
+                ElementsAre(testing::Field(&EffectKey::name, "brief")));
+  }
+  EXPECT_EQ(follower.ask("EXISTS brief"), ":0\r\n");
+  EXPECT_EQ(follower.ask("LRANGE to 0 -1"), "*1\r\n$1\r\n2\r\n");
+  EXPECT_EQ(follower.ask("LRANGE from 0 -1"), "*1\r\n$1\r\n3\r\n");
+}
+
+TEST_P(RedisEffectsOf, PopsAndReadsOfSeveralKeysInATransactionHaveOneKeyEach) {
+  LogNode leader;
+  LogNode follower;
+  leader.lead({"RPUSH l 1 2 3 4 5 6 7", "ZADD z 1 a 2 b 3 c 4 d", "XADD x 1 f v", "XADD y 2 f v",
+               "XGROUP CREATE x streams 0", "XGROUP CREATE y streams 0"});
+  expect_to_follow(leader, follower);
+  leader.lead({"MULTI", "BLMOVE l m LEFT RIGHT 0", "BRPOPLPUSH l m 0", "BLPOP none l m 0",
+               "BRPOP l m 0", "BLMPOP 0 2 none l LEFT COUNT 2", "BZPOPMIN none z 0",
+               "BZPOPMAX none z 0", "BZMPOP 0 2 none z MIN",
+               "XREADGROUP GROUP streams c NOACK STREAMS y x > 0", "EXEC"});
+  EXPECT_THAT(commands_of(leader.effects),
+              ElementsAre("RPUSH m 1", "LPOP l", "LPUSH m 7", "RPOP l", "LPOP l", "RPOP l",
+                          "LMPOP 1 l LEFT COUNT 2", "ZPOPMIN z", "ZPOPMAX z", "ZMPOP 1 z MIN",
+                          "XREADGROUP GROUP streams c NOACK STREAMS y >",
+                          "XREADGROUP GROUP streams c NOACK STREAMS x 0"));
+  EXPECT_THAT(leader.effects, testing::Each(testing::Field(&Effect::keys, testing::SizeIs(1))));
+  expect_to_follow(leader, follower);
 }
 
 TEST_P(RedisEffectsOf, AScriptLeaveItsReplyAsOnAPlainServer) {
