@@ -52,13 +52,23 @@ enum class StoreOutcome : std::uint8_t {
 
 /// How much of a key an inspection reports. Each level includes the ones before it.
 /// WithPresence may report kPersistent for any key that is present. Only ForWatch counts fields.
-enum class Detail : std::uint8_t { VersionOnly, WithPresence, WithExpiry, ForWatch, WithDigest };
+enum class Detail : std::uint8_t {
+  VersionOnly,
+  WithPresence,
+  WithExpiry,
+  ForWatch,
+  WithDigest,
+  /// The store may read the keys one after the other, and a large value in pieces, so the result is
+  /// not that of one moment. It may skip a value, for example one that changes meanwhile. Such a
+  /// key has its true version and expiry, and the digest 0.
+  ForScrub,
+};
 
 struct KeyState {
   Version version{};
   Expiry expiry = kAbsent;
   /// A hash of the logical content without the expiry, equal on all kinds of store. It is never 0
-  /// for a key that is present.
+  /// for a key that is present, except with Detail::ForScrub.
   std::uint64_t digest = 0;
   /// The fields of a hash in a store that can expire them, and otherwise 0. It is not encoded.
   std::uint64_t field_count = 0;

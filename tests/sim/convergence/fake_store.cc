@@ -22,7 +22,7 @@ KeyState state_of(const Entry& entry, Detail detail) {
   } else if (detail >= Detail::WithExpiry) {
     state.expiry = entry.expiry;
   }
-  if (detail == Detail::WithDigest && entry.is_present()) {
+  if (detail >= Detail::WithDigest && entry.is_present()) {
     state.digest = hash_bytes(encode(entry.content)) | 1U;
   }
   return state;

@@ -100,7 +100,7 @@ KeyState DiskReplica::inspect(std::string_view key, Detail detail) {
   if (detail != Detail::VersionOnly) {
     const std::optional<durable::Item> item = find_item(key);
     state.expiry = expiry_of_item(item);
-    if (item && detail == Detail::WithDigest) {
+    if (item && detail >= Detail::WithDigest) {
       state.digest = string_digest(item->value, item->client_flags);
     }
   }

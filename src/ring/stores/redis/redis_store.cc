@@ -56,7 +56,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     if (!admit(keys, false, done)) {
       return;
     }
-    if (detail == Detail::WithDigest) {
+    if (detail >= Detail::WithDigest) {
       digest_redis_keys(link_, reads_, keys, std::move(done));
     } else {
       reads_.inspect(keys, detail, std::move(done));

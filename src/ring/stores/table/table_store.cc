@@ -130,7 +130,7 @@ void TableStore::inspect(std::span<const std::string> keys, Detail detail, Done<
   std::size_t count = 0;
   if (detail != Detail::VersionOnly) {
     for (const std::string& key : keys) {
-      count += append_probe(key, detail == Detail::WithDigest);
+      count += append_probe(key, detail >= Detail::WithDigest);
     }
   }
   PendingPtr pending = acquire(keys);
@@ -145,9 +145,9 @@ void TableStore::on_inspected(Pending& pending, Replies replies) {
   for (const std::string& key : pending.keys) {
     KeyState state{.version = table_.find(key).value_or(TableEntry{}).version};
     if (pending.detail != Detail::VersionOnly) {
-      const Probed probed = take_probe(key, pending.detail == Detail::WithDigest, replies);
+      const Probed probed = take_probe(key, pending.detail >= Detail::WithDigest, replies);
       state.expiry = probed.expiry;
-      if (pending.detail == Detail::WithDigest && state.is_present()) {
+      if (pending.detail >= Detail::WithDigest && state.is_present()) {
         state.digest = string_digest(probed.bytes, probed.flags);
       }
     }
