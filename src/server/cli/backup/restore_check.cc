@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "core/base/printable.h"
+#include "core/base/size_text.h"
 #include "core/base/store_keys.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/model/codec.h"
@@ -150,7 +151,7 @@ void RestoreCheck::consider_for_trial(const convergence::BackupKey& key) {
   std::string name = trial_key_;
   name.resize(std::max(name.size(), key.key.size()), '-');
   trial = {.subject = fmt::format("{} ({}{})", key_text(key.database, key.key),
-                                  size_text(key.value.size()),
+                                  base::size_text(key.value.size()),
                                   is_dump ? " in the DUMP format of its server's version" : ""),
            .bytes = bytes,
            .chunk = convergence::encode(convergence::BackupKey{
@@ -187,7 +188,7 @@ std::string RestoreCheck::check_capacity() const {
       return fmt::format(
           "the keys need more than {}, and the stores of rack {} hold {}; raise their limits, or "
           "add nodes",
-          size_text(bytes_min_), rack, size_text(limit));
+          base::size_text(bytes_min_), rack, base::size_text(limit));
     }
   }
   return {};

@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "core/base/size_text.h"
 #include "ring/model/batch.h"
 #include "server/cli/backup/backup_file.h"
 #include "server/cli/backup/staged_file.h"
@@ -176,9 +177,10 @@ base::Result<void> back_up_ring(RingClient& client, const std::string& path,
   if (auto published = staged.publish(); !published) {
     return published;
   }
-  line.print(fmt::format(
-      "backup: wrote {} from {} to {} ({})", contents_text(backup.keys(), ring->libraries.size()),
-      counted_text(ring->ranges.size(), "range", "ranges"), path, size_text(writer.mark().bytes)));
+  line.print(fmt::format("backup: wrote {} from {} to {} ({})",
+                         contents_text(backup.keys(), ring->libraries.size()),
+                         counted_text(ring->ranges.size(), "range", "ranges"), path,
+                         base::size_text(writer.mark().bytes)));
   return {};
 }
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/base/printable.h"
+#include "core/base/size_text.h"
 #include "ring/engine/state/layout.h"
 #include "server/cli/ring/terminal_text.h"
 
@@ -64,7 +65,7 @@ TableRow row_of(const convergence::MemberReport& member, const convergence::Repo
           repaired_cell(member, report),
           age_cell(member.synced_age_seconds),
           reports ? std::to_string(member.records) : "-",
-          member.hint_bytes == 0 ? "-" : size_text(member.hint_bytes),
+          member.hint_bytes == 0 ? "-" : base::size_text(member.hint_bytes),
           reports && !member.is_self ? clock_cell(member.clock_offset_seconds) : "-"};
 }
 
@@ -270,7 +271,7 @@ std::string store_problems_text(const convergence::Report& report) {
     text += fmt::format(
         "warning: this node's store has evicted {} keys; unless the ring is a cache, give the "
         "store more than {}\n",
-        report.store.evictions, size_text(report.store.limit_bytes));
+        report.store.evictions, base::size_text(report.store.limit_bytes));
   }
   return text;
 }

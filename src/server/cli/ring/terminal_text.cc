@@ -1,7 +1,6 @@
 #include "server/cli/ring/terminal_text.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <sys/ioctl.h>
@@ -35,16 +34,6 @@ std::string duration_text(double seconds) {
   }
   return seconds < 2 * kDay ? fmt::format("{:.0f} h", seconds / kHour)
                             : fmt::format("{:.0f} d", seconds / kDay);
-}
-
-std::string size_text(std::uint64_t bytes) {
-  constexpr std::array<std::string_view, 4> kUnits = {"B", "KiB", "MiB", "GiB"};
-  auto amount = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; amount >= 1024 && unit + 1 < kUnits.size(); ++unit) {
-    amount /= 1024;
-  }
-  return fmt::format("{:.{}f} {}", amount, unit == 0 ? 0 : 1, kUnits.at(unit));
 }
 
 std::string table_text(const std::vector<TableRow>& rows, std::string_view alignments) {

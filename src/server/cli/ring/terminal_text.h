@@ -17,8 +17,6 @@ namespace kvferry::cli {
 
 /// For example "0.4 s", "59 s", "12 min", "5 h" or "3 d".
 std::string duration_text(double seconds);
-/// For example "512 B" or "1.5 MiB".
-std::string size_text(std::uint64_t bytes);
 
 using TableRow = std::vector<std::string>;
 /// Returns one line for each row. `alignments` has '<' or '>' for each column.

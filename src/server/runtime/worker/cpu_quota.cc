@@ -2,14 +2,14 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <fstream>
 #include <sstream>
 
 namespace kvferry::runtime {
 namespace {
 
 /// A group without a quota has "max" in cgroup v2 and -1 in cgroup v1.
-std::optional<std::size_t> quota_of_group(const CgroupFiles& files, const std::string& folder) {
+std::optional<std::size_t> quota_of_group(const base::KernelFiles& files,
+                                          const std::string& folder) {
   std::int64_t quota_us = 0;
   std::int64_t period_us = 0;
   if (const auto unified = files(folder + "/cpu.max")) {
@@ -26,39 +26,18 @@ std::optional<std::size_t> quota_of_group(const CgroupFiles& files, const std::s
 
 }  // namespace
 
-std::optional<std::size_t> find_cpu_quota(const CgroupFiles& files) {
+std::optional<std::size_t> find_cpu_quota(const base::KernelFiles& files) {
   std::optional<std::size_t> least;
-  std::istringstream groups(files("/proc/self/cgroup").value_or(""));
-  std::string number;
-  std::string controllers;
-  std::string path;
-  while (std::getline(groups, number, ':') && std::getline(groups, controllers, ':') &&
-         std::getline(groups, path)) {
-    if (!controllers.empty() && ("," + controllers + ",").find(",cpu,") == std::string::npos) {
-      continue;
-    }
-    // A container may see its own group at the mount point, and no folder for the path.
-    const std::string mount = controllers.empty() ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu";
-    path.insert(0, "/");
-    for (std::size_t end = path.size(); end != 0; end = path.rfind('/', end - 1)) {
-      if (const auto quota = quota_of_group(files, mount + path.substr(0, end))) {
-        least = std::min(*quota, least.value_or(*quota));
-      }
+  for (const std::string& folder : base::control_group_folders(files, "cpu")) {
+    if (const auto quota = quota_of_group(files, folder)) {
+      least = std::min(*quota, least.value_or(*quota));
     }
   }
   return least;
 }
 
 std::optional<std::size_t> read_cpu_quota(const std::string& root) {
-  return find_cpu_quota([&root](const std::string& path) -> std::optional<std::string> {
-    const std::ifstream file(root + path);
-    if (!file) {
-      return std::nullopt;
-    }
-    std::ostringstream text;
-    text << file.rdbuf();
-    return text.str();
-  });
+  return find_cpu_quota(base::kernel_files(root));
 }
 
 }  // namespace kvferry::runtime

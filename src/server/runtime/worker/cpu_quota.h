@@ -5,18 +5,16 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <optional>
 #include <string>
 
-namespace kvferry::runtime {
+#include "core/base/control_groups.h"
 
-/// Returns the text of the file at an absolute path, or nothing if the file cannot be opened.
-using CgroupFiles = std::function<std::optional<std::string>(const std::string& path)>;
+namespace kvferry::runtime {
 
 /// Returns the smallest quota of the group and its ancestors, rounded up to whole CPUs, or nothing
 /// if there is none.
-std::optional<std::size_t> find_cpu_quota(const CgroupFiles& files);
+std::optional<std::size_t> find_cpu_quota(const base::KernelFiles& files);
 
 /// Applies find_cpu_quota() to the file system. `root` is put before the paths /proc and /sys.
 std::optional<std::size_t> read_cpu_quota(const std::string& root = {});

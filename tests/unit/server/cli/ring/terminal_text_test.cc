@@ -27,9 +27,6 @@ TEST(TerminalText, ChoosesAUnit) {
   EXPECT_EQ(duration_text(120), "2 min");
   EXPECT_EQ(duration_text(7200), "2 h");
   EXPECT_EQ(duration_text(172'800), "2 d");
-  EXPECT_EQ(size_text(1023), "1023 B");
-  EXPECT_EQ(size_text(1536), "1.5 KiB");
-  EXPECT_EQ(size_text(std::uint64_t{1} << 41), "2048.0 GiB");
 }
 
 TEST(ProgressLine, RewritesOneLineWithinTheWidthOfATerminal) {
