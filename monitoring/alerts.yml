@@ -380,6 +380,14 @@ groups:
           summary: The store of ring node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit.
           description: At the limit it evicts keys or refuses writes. Give it more room, or add nodes.
 
+      - alert: KvferryRingNoRoomForCopy
+        expr: kvferry_ring_store_copy_shortage_bytes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Ring node {{ $labels.instance }} lacks {{ $value | humanize1024 }}B of memory for a second copy of a large key.
+          description: A backup fails, and a replica that has to copy the key cannot heal. `kvferry ring status` names the key and the remedy.
+
       - alert: KvferryRingStoreRefusesWrites
         expr: kvferry_ring_store_refuses_writes == 1
         for: 1m

@@ -462,6 +462,17 @@ tests:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingPeerRefusesWrites", severity="warning", instance="b", peer="a"}', value: 1}
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingStoreLostData", severity="warning", instance="a"}', value: 1}
 
+  - name: a lack of room for a copy alerts if it lasts
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_store_copy_shortage_bytes{instance="a"}', values: 0x10 4096x9}
+      - {series: 'kvferry_ring_store_copy_shortage_bytes{instance="b"}', values: 0x17 4096x2}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingNoRoomForCopy", severity="warning", instance="a"}', value: 1}
+
   - name: a refill alerts with its reason, and doubt alerts if it lasts
     interval: 1m
     input_series:

@@ -116,6 +116,8 @@ void Node::tick() {
   proposer.tick();
   hint_sender.tick();
   exports.tick();
+  snapshots.tick();
+  context.transfers.tick(context.environment.now());
   logs.review_peers();
   context.wake_for_routine();
   context.environment.after(context.settings.status_interval, [this] { tick(); });
@@ -170,6 +172,9 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
                     .is_only_behind = directory.is_only_behind(context.self()),
                     .site_lags = own_site_lags(context, directory, logs),
                     .orders_remote_writes = context.settings.options.orders_remote_writes};
+  }
+  if (status.plans && context.peers.offers_protocol_7(receiver)) {
+    status.copies = own_copy_news(context, logs);
   }
 }
 

@@ -41,6 +41,7 @@
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/repair/refill.h"
+#include "ring/engine/repair/snapshots.h"
 #include "ring/engine/repair/sweeper.h"
 #include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/repair/unrepairable_keys.h"
@@ -91,6 +92,7 @@ struct Node final : private JobRunner,
   LocalReplica replica{context, unrepairable, *this};
   DatabaseEraser eraser{context, replica};
   Puller puller{context, replica, unrepairable, logs};
+  Snapshots snapshots{context};
   HintSender hint_sender{context};
   Recovery recovery{context, phases, replica, puller};
   TombstonePressure pressure{context};
@@ -162,7 +164,10 @@ struct Node final : private JobRunner,
   void on_peer_replied(NodeId id, base::SteadyTime asked_at) override {
     fence.on_reply(id, asked_at);
   }
-  void on_peer_down(NodeId id) override { logs.on_node_down(id); }
+  void on_peer_down(NodeId id) override {
+    logs.on_node_down(id);
+    snapshots.release(id);
+  }
   void extend_status(NodeId receiver, NodeStatus& status) override;
   Compatibility absorb_status(NodeId sender, const NodeStatus& status) override {
     return protocol.absorb(sender, status);

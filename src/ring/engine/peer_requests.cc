@@ -50,8 +50,9 @@ class PeerRequests final : public RequestHandler {
     node_.follower.serve(sender, std::move(request), std::move(respond));
   }
 
-  void serve(NodeId /*sender*/, Fetch request, Respond<FetchReply> respond) override {
-    serve_fetch(node_.context, node_.replica, node_.logs, std::move(request), std::move(respond));
+  void serve(NodeId sender, Fetch request, Respond<FetchReply> respond) override {
+    serve_fetch(node_.context, {node_.replica, node_.logs, node_.snapshots}, sender,
+                std::move(request), std::move(respond));
   }
 
   void serve(NodeId sender, Hint request, Respond<HintReply> respond) override {

@@ -243,6 +243,18 @@ bool needs_scan(const Node& node, Condition condition) {
   return condition == Condition::Recovering && node.recovery.has_failed_scan();
 }
 
+/// Returns the news of the peers that are copying large values, or cannot.
+std::vector<const CopyNews*> copy_news_of_peers(const Node& node) {
+  std::vector<const CopyNews*> all;
+  for (const NodeId id : node.context.roster.others()) {
+    const NodeStatus* const status = node.context.peers.status(id);
+    if (status != nullptr && status->copies && node.context.peers.is_responsive(id)) {
+      all.push_back(&*status->copies);
+    }
+  }
+  return all;
+}
+
 /// Explains why the ring does not serve well, although nothing is wrong with this node.
 Obstacle ring_obstacle(const Node& node, Condition condition) {
   std::string cause = node.fence.is_fenced() ? node.fence.obstacle() : ordering_obstacle(node);
@@ -255,6 +267,11 @@ Obstacle ring_obstacle(const Node& node, Condition condition) {
   }
   if (!cause.empty() || condition != Condition::Serving) {
     return {cause, node.directory.ordering().stage == Ordering::Stage::Moving};
+  }
+  for (const CopyNews* const news : copy_news_of_peers(node)) {
+    if (!news->obstacle.empty()) {
+      return {news->obstacle};
+    }
   }
   cause = peer_obstacle(node);
   if (!cause.empty()) {
@@ -297,6 +314,9 @@ std::string own_obstacle(const Node& node, Condition condition) {
   const std::string& scan_refusal = node.context.state.figures().scan_refusal;
   if (needs_scan(node, condition) && !scan_refusal.empty()) {
     return "the node must look for keys without a version, but " + scan_refusal;
+  }
+  if (std::string cause = own_copy_news(node.context, node.logs).obstacle; !cause.empty()) {
+    return cause;
   }
   if (node.unrepairable.count() != 0) {
     return "some keys cannot be copied to this node; its log names them";
@@ -438,6 +458,10 @@ Report report_of(const Node& node) {
   const Condition condition = shown_condition_of(node);
   const ListVersion& version = node.context.members.list().version;
   Obstacle obstacle = obstacle_of(node, condition);
+  CopyNews copies = own_copy_news(node.context, node.logs);
+  for (const CopyNews* const news : copy_news_of_peers(node)) {
+    copies.transfers.insert(copies.transfers.end(), news->transfers.begin(), news->transfers.end());
+  }
   Report report{.name = node.context.roster.own().name,
                 .condition = condition,
                 .blocked_by = std::move(obstacle.text),
@@ -455,6 +479,8 @@ Report report_of(const Node& node) {
                 .recovery = with_early_stage(node.recovery.progress(), node.early_copy.progress()),
                 .scrub = node.scrubber.progress(),
                 .handover = with_early_stage(node.handover.progress(), node.departure.progress()),
+                .transfers = std::move(copies.transfers),
+                .copy_obstacle = std::move(copies.obstacle),
                 .counters = node.context.counters,
                 .hints = node.context.hints.counters(),
                 .store = node.context.state.figures(),

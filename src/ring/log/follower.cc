@@ -52,7 +52,12 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   }
   // The leader has freed entries that this follower lacks, so only a copy can close the gap.
   if (stage_ != Stage::Joining && received_.sequence < heartbeat.oldest) {
-    leave_log();
+    on_entries_freed();
+  }
+  if (!heartbeat_ || heartbeat_->last < heartbeat.last) {
+    grown_at_ = context_.now;
+  } else if (context_.now - grown_at_ >= context_.tuning.election_timeout) {
+    join_at_ = {};  // A copy can succeed now, and the writes may even be waiting for it.
   }
 
   // A heartbeat may arrive on both connections, and its second copy must not count as the next one.
@@ -120,6 +125,17 @@ void Follower::leave_log() {
   put_off_ = 0;
   heartbeat_.reset();
   context_.journal.storage().forget_leader();
+}
+
+/// Each copy may cost the leader a snapshot, so one that keeps failing must not restart at once. A
+/// single failure may only mean that this node has been away.
+void Follower::on_entries_freed() {
+  if (!is_in_step() && std::exchange(has_lost_copy_, true)) {
+    copy_pause_ =
+        std::clamp(copy_pause_ * 2, context_.tuning.copy_pause_min, context_.tuning.copy_pause_max);
+    join_at_ = context_.now + copy_pause_;
+  }
+  leave_log();
 }
 
 /// Whether the leader's log has the replica's position. Equal numbers prove that only if both mean
@@ -199,6 +215,8 @@ void Follower::step_copy(const Heartbeat& heartbeat) {
     hard_state.lineage.cut(hard_state.position);
     stage_ = Stage::InStep;
     skipped_ = 0;
+    has_lost_copy_ = false;
+    copy_pause_ = {};
     joined_ = journal.save();
   }
 }
@@ -322,7 +340,7 @@ bool Follower::commits_by_storing() const {
 void Follower::step() {
   Journal& journal = context_.journal;
   if (heartbeat_) {
-    if (stage_ == Stage::Joining && journal.is_idle()) {
+    if (stage_ == Stage::Joining && journal.is_idle() && context_.now >= join_at_) {
       join(*heartbeat_);
     }
     if (stage_ != Stage::Joining) {

@@ -12,7 +12,7 @@
 //
 // Marking records in the store that the replica copies. Locating asks the leader for its position
 // at the copy's end. Each stage returns to Joining if the data diverges, or if the leader has freed
-// an entry that the replica lacks.
+// an entry that the replica lacks. If the latter ends one copy after another, the replica pauses.
 //
 // Lifetime: The Replica owns it for at most one term.
 // Threads:  one.
@@ -49,6 +49,12 @@ class Follower {
   bool is_up_to_date() const;
   /// Whether the leader is about to hand the range over, because this voter is more preferred.
   bool expects_handover() const;
+  /// Whether it has yet to apply the entry of this term with that time, or to join the log.
+  bool has_yet_to_apply(std::uint64_t time) const {
+    return hears_leader() && (stage_ == Stage::Joining || time > time_);
+  }
+  /// Whether the leader has repeatedly freed entries that the replica needed to become current.
+  bool is_outrun() const noexcept { return copy_pause_ > base::Millis(0); }
 
  private:
   enum class Stage : std::uint8_t { Joining, Marking, Copying, Locating, Replaying, InStep };
@@ -65,6 +71,7 @@ class Follower {
   bool has_same_entries(const Heartbeat& heartbeat) const;
   bool commits_by_storing() const;
   void leave_log();
+  void on_entries_freed();
   void join(const Heartbeat& heartbeat);
   void step_copy(const Heartbeat& heartbeat);
   void hold_own_answers(const Work& work);
@@ -104,6 +111,10 @@ class Follower {
   std::uint64_t end_time_ = 0;  // apart from those up to this time.
   std::uint64_t request_id_ = 0;
   base::SteadyTime repeat_at_{};
+  bool has_lost_copy_ = false;  // The leader has freed entries that an earlier copy needed.
+  base::Millis copy_pause_{0};
+  base::SteadyTime join_at_{};
+  base::SteadyTime grown_at_{};  // When a heartbeat last showed a longer log.
 
   Progress reported_;
   base::SteadyTime willing_since_{};  // When it began to report that it may lead.

@@ -506,7 +506,11 @@ bool Leader::step() {
   Tail& tail = context_.journal.tail();
   tail.release(tracker_.stable(), context_.given_up_before());
   // Uncommitted entries stay, because the followers still need them to form a majority.
-  tail.trim(context_.tuning.tail_bytes_max, last);
+  // So do those that a live follower lacks, up to a higher limit. It applies none while it fetches
+  // a large value, and would otherwise have to begin that again and again.
+  const Tuning& tuning = context_.tuning;
+  tail.trim(tuning.tail_bytes_max, std::min(last, tracker_.stored_by_live()));
+  tail.trim(std::max(tuning.tail_bytes_max, tuning.kept_bytes_max), last);
   // A leader without a majority can commit nothing. It steps down, and the coordinators retry.
   return tracker_.has_majority() && !yields_to_stall();
 }

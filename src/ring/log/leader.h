@@ -41,6 +41,7 @@ class Leader {
 
   LeaderNews news() const;
   const ProgressTracker& tracker() const noexcept { return tracker_; }
+  Sequence committed() const;
   bool is_busy() const;
   /// Whether its store has the term's first entry, which the followers need in order to join.
   bool has_begun() const { return context_.hard_state().position.sequence >= first_; }
@@ -96,7 +97,6 @@ class Leader {
   /// submission after them may run.
   bool admit_next();
   void execute_queued();
-  Sequence committed() const;
   bool is_stored(const Waiter& waiter) const;
   bool is_at_home(const Waiter& waiter) const;
   bool awaits_home(const Waiter& waiter) const;

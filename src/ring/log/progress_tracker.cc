@@ -262,6 +262,30 @@ Sequence ProgressTracker::stable() const {
   return lowest;
 }
 
+Sequence ProgressTracker::stored_by_live() const {
+  Sequence lowest = synced();
+  for (MemberIndex index = 0; index < followers_.size(); ++index) {
+    const FollowerProgress& follower = followers_[index];
+    if (index != context_.self && follower.can_continue(context_.journal.tail()) &&
+        context_.now - follower.heard_at <= context_.tuning.kept_silence_max) {
+      lowest = std::min(lowest, follower.stored);
+    }
+  }
+  return lowest;
+}
+
+bool ProgressTracker::is_awaited(MemberIndex index, Sequence committed) const {
+  std::size_t others = 1;
+  for (MemberIndex other = 0; other < followers_.size(); ++other) {
+    const bool is_heard = context_.now - followers_[other].heard_at <= context_.silence_max(other);
+    const bool counts = other != index && other != context_.self && context_.group.is_voter(other);
+    others += counts && is_heard && followers_[other].confirms ? 1U : 0U;
+  }
+  // A follower that has every committed entry is as far as any. The others may need the same keys.
+  const bool is_foremost = followers_[index].confirms && followers_[index].stored >= committed;
+  return context_.group.is_voter(index) && (others < context_.group.majority() || is_foremost);
+}
+
 bool ProgressTracker::is_stored_in(std::uint32_t datacenter, Sequence sequence) const {
   std::size_t count = 0;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {

@@ -43,6 +43,10 @@ class ProgressTracker {
   Sequence confirmed() const;
   /// Returns the last entry that all members have stored.
   Sequence stable() const;
+  /// The same for the followers that the tail can continue, and that have answered lately.
+  Sequence stored_by_live() const;
+  /// Whether no entry after `committed` can be committed until this follower has applied more.
+  bool is_awaited(MemberIndex index, Sequence committed) const;
   /// Whether a majority of the datacenter has the effects of this entry.
   bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
   /// Whether the follower has answered lately, and is not behind by a heartbeat or more.

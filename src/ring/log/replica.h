@@ -95,6 +95,13 @@ class Replica {
   /// Whether it leads, or has all that its leader had at one of the last two heartbeats.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }
+  /// Returns null unless the replica follows a leader.
+  const Follower* follower() const noexcept { return follower_ ? &*follower_ : nullptr; }
+  /// Whether it leads, and its commits wait until that follower has applied more entries.
+  bool awaits(NodeId follower) const {
+    const std::optional<MemberIndex> index = context_.group.find(follower);
+    return leader_ && index && leader_->tracker().is_awaited(*index, leader_->committed());
+  }
   /// Whether it leads, and has committed the log's flush entry and answered all writes.
   bool has_decided_flush() const { return leader_ && leader_->has_decided_flush(); }
   bool is_leader() const noexcept { return leader_.has_value(); }

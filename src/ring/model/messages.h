@@ -110,6 +110,14 @@ struct StatusPlans {
   }
 };
 
+/// The copies of large values on one node. It needs protocol 7.
+struct CopyNews {
+  std::vector<TransferReport> transfers{};
+  std::string obstacle{};  // As in Report::copy_obstacle.
+
+  static auto fields(auto& self) { return std::tie(self.transfers, self.obstacle); }
+};
+
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 struct Status {
   using Reply = Status;
@@ -132,11 +140,13 @@ struct Status {
   std::optional<LogStatus> log{};      // Only for a receiver that has offered protocol 2.
   std::optional<StatusTail> tail{};    // Only with `log`, and for a receiver of protocol 4.
   std::optional<StatusPlans> plans{};  // Only with `tail`, and for a receiver of protocol 6.
+  std::optional<CopyNews> copies{};    // Only with `plans`, and for a receiver of protocol 7.
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
-                    self.records, self.state, self.incarnations, self.log, self.tail, self.plans);
+                    self.records, self.state, self.incarnations, self.log, self.tail, self.plans,
+                    self.copies);
   }
 };
 
@@ -289,6 +299,14 @@ struct Fetched {
   static auto fields(auto& self) { return std::tie(self.outcome, self.is_complete, self.item); }
 };
 
+/// What a source adds for a receiver of protocol 7, if some value of the reply travels in pieces.
+struct TransferTerms {
+  bool is_urgent = false;           // Commits wait for the receiver, which must not refuse a value.
+  std::vector<PieceFacts> facts{};  // One for each item. An item with a refusal is Unavailable.
+
+  static auto fields(auto& self) { return std::tie(self.is_urgent, self.facts); }
+};
+
 struct FetchReply {
   Stamp incarnation{};
   Stamp horizon{};
@@ -296,9 +314,11 @@ struct FetchReply {
   std::vector<Fetched> items{};
   /// If the request has a cursor, there is one for each item, as in Loaded.
   std::optional<std::vector<std::string>> cursors{};
+  std::optional<TransferTerms> terms{};  // Only with `cursors`.
 
   static auto fields(auto& self) {
-    return std::tie(self.incarnation, self.horizon, self.synced, self.items, self.cursors);
+    return std::tie(self.incarnation, self.horizon, self.synced, self.items, self.cursors,
+                    self.terms);
   }
 };
 
@@ -308,6 +328,9 @@ struct LeaderTerm {
 
   static auto fields(auto& self) { return std::tie(self.ballot, self.term); }
 };
+
+/// As a Fetch::cursor, it frees the sender's snapshots of the key. It needs protocol 7.
+inline constexpr std::string_view kReleaseCursor = "release";
 
 struct Fetch {
   using Reply = FetchReply;
@@ -319,6 +342,7 @@ struct Fetch {
   /// Set for a log. The source must still lead that term, or with term 0 have the ballot's fence.
   std::optional<LeaderTerm> leader{};
   /// As in LoadTerms, and only in protocol 3. It needs a `leader`, whose ballot may then be zero.
+  /// A cursor that is not empty has one key. In protocol 7, kSnapshotCursor may have a few.
   std::optional<std::string> cursor{};
 
   static auto fields(auto& self) {

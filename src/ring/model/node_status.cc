@@ -14,6 +14,7 @@ constexpr NodeId kTailOfferId = 4;
 constexpr NodeId kFlushOfferId = 5;
 constexpr NodeId kFlushStampsOfferId = 6;
 constexpr NodeId kFlushStampId = 7;  // It appears once for each database, which is the origin.
+constexpr NodeId kTransferOfferId = 8;
 
 /// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
 /// with it.
@@ -63,12 +64,16 @@ Status to_wire(NodeStatus status) {
   if (wire.log) {
     wire.tail = std::move(status.tail);
     wire.plans = wire.tail ? status.plans : std::nullopt;
+    wire.copies = wire.plans ? std::move(status.copies) : std::nullopt;
   }
   if (status.offers_tail) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kTailOfferId});
   }
   if (status.offers_flush) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kFlushOfferId});
+  }
+  if (status.offers_transfers) {
+    wire.incarnations.push_back({.node = kTransferOfferId});
   }
   if (status.flushes) {
     wire.incarnations.push_back({.node = kFlushStampsOfferId});
@@ -102,7 +107,9 @@ NodeStatus from_wire(Status wire) {
                     .incarnations = std::move(wire.incarnations),
                     .log = std::move(wire.log),
                     .tail = std::move(wire.tail),
-                    .plans = wire.plans};
+                    .plans = wire.plans,
+                    .copies = std::move(wire.copies)};
+  status.offers_transfers = take_number(status.incarnations, kTransferOfferId).has_value();
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
   if (take_number(status.incarnations, kFlushStampsOfferId)) {

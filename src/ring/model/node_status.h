@@ -40,11 +40,13 @@ struct NodeStatus {
   std::optional<LogStatus> log{};  // Only for a receiver that has announced a `log_phase`.
   bool offers_tail = false;        // The sender speaks protocol 4.
   bool offers_flush = false;       // The same for protocol 5.
+  bool offers_transfers = false;   // The same for protocol 7.
   /// The flushes that the sender has applied. It is unset if the sender lacks protocol 6.
   std::optional<std::vector<FlushStamp>> flushes{};
   /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.
   std::optional<StatusTail> tail{};
   std::optional<StatusPlans> plans{};  // It travels only with `tail`.
+  std::optional<CopyNews> copies{};    // It travels only with `plans`.
 
   Doubt doubt() const noexcept { return tail ? tail->doubt : Doubt{}; }
   /// Whether the sender no longer works with nodes that lack protocol 2.

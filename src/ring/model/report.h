@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "ring/model/client_ports.h"
@@ -105,6 +106,24 @@ struct Progress {
   std::uint64_t done = 0;
   std::uint64_t total = 0;
 };
+
+/// A large value that a member is copying.
+struct TransferReport {
+  std::string node{};  // These two are names, as in MemberReport.
+  std::string source{};
+  std::string key{};        // As shown_key() returns it.
+  std::uint64_t bytes = 0;  // An estimate; 0 if the source runs an earlier release.
+  std::uint32_t per_mille = 0;
+
+  static auto fields(auto& self) {
+    return std::tie(self.node, self.source, self.key, self.bytes, self.per_mille);
+  }
+};
+
+/// Returns a key's name for operators: short, and without control characters.
+std::string shown_key(std::string_view name);
+/// Returns one line that describes the transfer.
+std::string transfer_text(const TransferReport& transfer);
 
 struct MemberReport {
   std::string name{};     // "datacenter/rack/first token"; the NODE of `remove`.
@@ -254,6 +273,8 @@ struct Report {
   Progress recovery{};
   Progress scrub{};  // Adoption is the first scrub.
   Progress handover{};
+  std::vector<TransferReport> transfers{};  // Of all members that report theirs.
+  std::string copy_obstacle{};              // Why this node cannot copy a key; it may be empty.
   Counters counters{};
   HintCounters hints{};
   StoreFigures store{};

@@ -111,6 +111,14 @@ struct LogTuning {
   base::Millis spare_interval{4};
 
   std::size_t tail_bytes_max = std::size_t{64} << 20;  // For all ranges of a node together.
+  /// A leader's tail grows up to this size, which its ranges share too, while a follower lacks its
+  /// entries and has answered within `kept_silence_max`.
+  std::size_t kept_bytes_max = 0;
+  base::Millis kept_silence_max{5'000};
+  /// A follower whose copy the leader's tail keeps passing pauses before the next one. The pause
+  /// doubles each time.
+  base::Millis copy_pause_min{1'000};
+  base::Millis copy_pause_max{32'000};
   /// The entries that a follower has been sent and has not stored yet. One entry may be larger.
   std::size_t window_bytes_max = std::size_t{4} << 20;
   /// One operation of the leader's store takes no further submission once it has this many bytes.
@@ -131,7 +139,9 @@ inline constexpr std::uint32_t kFlushProtocol = 5;
 inline constexpr std::uint32_t kFlushStampsProtocol = 6;
 /// It also lets a node copy its keys before it owns them.
 inline constexpr std::uint32_t kEarlyCopyProtocol = 6;
-inline constexpr std::uint32_t kLatestProtocol = kFlushStampsProtocol;
+/// Protocol 7 adds the size, the progress and the release of a value that travels in pieces.
+inline constexpr std::uint32_t kTransferProtocol = 7;
+inline constexpr std::uint32_t kLatestProtocol = kTransferProtocol;
 
 struct Settings {
   ring::ConvergenceOptions options{};

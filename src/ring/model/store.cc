@@ -17,12 +17,13 @@ class SteppedLoad : public std::enable_shared_from_this<SteppedLoad> {
         keys_(std::move(keys)),
         format_(terms.format),
         cursor_(terms.cursor),
+        is_urgent_(terms.is_urgent),
         done_(std::move(done)) {}
 
   void load(std::size_t count) {
     open_ = std::min(count, keys_.size() - next_);
     for (const std::size_t end = next_ + open_; next_ < end; ++next_) {
-      store_.load(keys_[next_], {.format = format_, .cursor = cursor_},
+      store_.load(keys_[next_], {.format = format_, .cursor = cursor_, .is_urgent = is_urgent_},
                   [self = shared_from_this(), index = next_](Loaded&& loaded) {
                     self->take(index, std::move(loaded));
                   });
@@ -50,6 +51,7 @@ class SteppedLoad : public std::enable_shared_from_this<SteppedLoad> {
   const std::vector<std::string> keys_;
   const std::string format_;
   const std::optional<std::string> cursor_;
+  const bool is_urgent_;
   WaveDone<Loaded> done_;
   std::size_t next_ = 0;
   std::size_t open_ = 0;

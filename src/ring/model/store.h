@@ -147,21 +147,44 @@ inline constexpr std::size_t kPieceBytes = std::size_t{512} << 10;
 /// A value that has to travel whole must fit into one message of the peer protocol.
 inline constexpr std::uint64_t kWholeValueBytesMax = std::uint64_t{512} << 20;
 /// As a cursor, it asks for the first piece of a snapshot, which later writes do not change. Taking
-/// one blocks a server, and doubles the value's memory until the last piece has been read.
+/// one blocks a server, and doubles the value's memory until its last piece or its release. The
+/// snapshots of a wave of at most kBlindLoadsMax keys on one server show the same instant.
 inline constexpr std::string_view kSnapshotCursor = "snapshot";
 
 struct LoadTerms {
   std::string_view format{};  // The receiver's StoreOpening::format.
   /// The receiver takes pieces if it is set. It is empty for the first, and then Loaded::cursor.
   std::optional<std::string_view> cursor{};
+  bool is_urgent = false;  // The store takes a snapshot even if it lacks the room for one.
+};
+
+/// What a store knows about a value that travels in pieces.
+struct PieceFacts {
+  std::uint64_t value_bytes = 0;  // An estimate of its memory. Only the first piece has it.
+  std::uint16_t per_mille = 0;    // How much of the value has been read with this piece.
+  /// Why the store has refused a snapshot, in the form of Store::staging_refusal().
+  std::string refusal{};
+
+  static auto fields(auto& self) {
+    return std::tie(self.value_bytes, self.per_mille, self.refusal);
+  }
 };
 
 struct Loaded {
-  StoreOutcome outcome = StoreOutcome::Failed;  // Rejected: the value is too large or unreadable.
-  Item item{};                                  // With Rejected, only the version is set.
+  /// Rejected means that the value is too large or unreadable, unless `facts` has a refusal.
+  StoreOutcome outcome = StoreOutcome::Failed;
+  Item item{};  // With Rejected, only the version is set.
   /// It names the next piece, or is empty after the last. The pieces form a value only if all have
   /// the same version. With kSnapshotCursor this piece is void, and the value needs a snapshot.
   std::string cursor{};
+  PieceFacts facts{};
+};
+
+/// A large value that a store is about to stage.
+struct Arrival {
+  std::uint8_t encoding = 0;      // As in Value.
+  std::uint64_t value_bytes = 0;  // As in PieceFacts.
+  bool replaces = false;          // The key has a value, which stays until the new one is whole.
 };
 
 /// One step in building a value beside the keys, where no client sees it.
@@ -411,8 +434,19 @@ class Store {
   /// of a wave.
   virtual void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done);
   /// Adds to a value for `key`. The store rejects a piece if it is full, or if an earlier one is
-  /// missing. It drops a value that is left unused for some minutes.
+  /// missing. It drops snapshots and staged values when it opens, or after some minutes without
+  /// use.
   virtual void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) = 0;
+  /// Frees the snapshot that a Loaded::cursor of `key` reads from, if there is one.
+  virtual void release_snapshot(const std::string& /*key*/, std::string_view /*cursor*/) {}
+  /// Returns "" if the store has the room to stage the value. Any other text continues a sentence
+  /// whose subject is the node, and names the key, the cause and the remedy.
+  virtual std::string staging_refusal(const std::string& /*key*/, const Arrival& /*value*/) const {
+    return {};
+  }
+  /// Explains in the same form why the store has just rejected a value for `key`. It returns "" if
+  /// the cause is unknown, or is that the store is full or read-only.
+  virtual std::string rejection_of(const std::string& /*key*/) const { return {}; }
   /// Removes the data and the record of a key. It works in a full store too.
   virtual void erase(const std::string& key, Done<StoreOutcome> done) = 0;
 

@@ -43,6 +43,9 @@ struct StoreFigures {
   std::optional<std::int64_t> clock_lead_ms{};
   std::string eviction_policy{};     // The maxmemory-policy of a Redis server that evicts.
   std::uint64_t slow_commit_ms = 0;  // How long a durable store's commit takes if its disk is slow.
+  /// The memory that the store would lack for a second copy of the largest key that clients write.
+  std::uint64_t copy_shortage_bytes = 0;
+  std::string copy_shortage{};  // The same in the form of Store::staging_refusal().
 };
 
 }  // namespace kvferry::convergence

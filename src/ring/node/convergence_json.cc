@@ -97,6 +97,17 @@ void visit_fields(Visitor& visit, convergence::StoreFigures& store) {
   visit("write_refusal", store.write_refusal);
   visit.if_present("eviction_policy", store.eviction_policy);
   visit.if_present("slow_commit_ms", store.slow_commit_ms);
+  visit.if_present("copy_shortage_bytes", store.copy_shortage_bytes);
+  visit.if_present("copy_shortage", store.copy_shortage);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::TransferReport& transfer) {
+  visit("node", transfer.node);
+  visit("source", transfer.source);
+  visit("key", transfer.key);
+  visit("bytes", transfer.bytes);
+  visit("per_mille", transfer.per_mille);
 }
 
 template <typename Visitor>
@@ -193,6 +204,8 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("block_passes", report.is_block_passing);
   visit.if_present("force", report.force);
   visit.if_present("token_max", report.token_max);
+  visit.if_present("transfers", report.transfers);
+  visit.if_present("copy_obstacle", report.copy_obstacle);
 }
 
 /// Writes the members of the JSON object that is open in `out`.

@@ -259,6 +259,7 @@ void LocalNode::run_engine(const convergence::StorePlace& store) {
   convergence_->start_engine(stats_,
                              {.settings = engine_settings_of(plan.config),
                               .is_redis = is_redis(plan.config),
+                              .is_managed = plan.config.managed.is_on(),
                               .store = store,
                               .peer_port = &service_},
                              engine_plan_of(plan));

@@ -199,6 +199,10 @@ constexpr auto kRingStoreMetrics = metric_table<StoreFigures>(
         {[](const StoreFigures& store) { return !store.write_refusal.empty(); }, "refuses_writes",
          "kvferry_ring_store_refuses_writes", "1 while the store is full or read-only"},
         {field<&StoreFigures::write_refusal>, "write_refusal"},
+        {field<&StoreFigures::copy_shortage_bytes>, "copy_shortage_bytes",
+         "kvferry_ring_store_copy_shortage_bytes",
+         "The memory that the store lacks for a second copy of the largest key that clients write"},
+        {field<&StoreFigures::copy_shortage>, "copy_shortage"},
     });
 
 MetricValue convergence_states(const Report& report) {
@@ -263,6 +267,14 @@ MetricValue own_range_summary(const Report& report) {
                      {"behind_entries_max", behind_max}};
 }
 
+MetricValue transfer_texts(const Report& report) {
+  std::string lines;
+  for (const convergence::TransferReport& transfer : report.transfers) {
+    lines += (lines.empty() ? "" : "\n") + transfer_text(transfer);
+  }
+  return lines;
+}
+
 MetricValue hint_events(const Report& report) {
   return MetricParts{{"stored", report.hints.stored},
                      {"delivered", report.hints.delivered},
@@ -289,6 +301,8 @@ constexpr auto kConvergenceMetrics = metric_table<Report>(
          "`joining`",
          "kind"},
         {notice_texts, "notices"},
+        {transfer_texts, "transfers"},
+        {field<&Report::copy_obstacle>, "copy_obstacle"},
         {[](const Report& report) { return !report.blocked_by.empty(); }, "",
          "kvferry_ring_convergence_blocked", "1 while blocked; see `kvferry ring status`"},
         {[](const Report& report) { return std::uint64_t{report.protocol}; }, "protocol",

@@ -33,8 +33,9 @@ Settings settings_of(const EngineSetup& setup, std::size_t limit_bytes) {
   Settings settings = setup.settings;
   settings.store_name = name_of(setup.store);
   if (limit_bytes != 0) {
+    settings.log.kept_bytes_max = limit_bytes / kMemoryLimitPerTail;
     settings.log.tail_bytes_max =
-        std::min(settings.log.tail_bytes_max, limit_bytes / kMemoryLimitPerTail);
+        std::min(settings.log.tail_bytes_max, settings.log.kept_bytes_max);
   }
   return settings;
 }
@@ -42,6 +43,7 @@ Settings settings_of(const EngineSetup& setup, std::size_t limit_bytes) {
 NodeStoreOptions store_options_of(const EngineSetup& setup, const EnginePlan& plan, Hub& hub) {
   const ring::ConvergenceOptions& options = setup.settings.options;
   return {.is_redis = setup.is_redis,
+          .is_managed = setup.is_managed,
           .version_db = options.version_db,
           .table_bytes_max = options.version_memory_limit_bytes,
           .state_owner = state_owner_of(id_of(plan.ring.ring->nodes()[plan.ring.self]),

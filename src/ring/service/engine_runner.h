@@ -33,6 +33,7 @@ struct EnginePlan {
 struct EngineSetup {
   Settings settings{};
   bool is_redis = true;
+  bool is_managed = false;  // As in NodeStoreOptions.
   StorePlace store{};
   ring::PeerService* peer_port = nullptr;  // That of the first worker.
 };

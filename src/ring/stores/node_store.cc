@@ -179,6 +179,17 @@ class PoolStore final : public NodeStore {
       answer_later(is_open() ? StoreOutcome::Rejected : StoreOutcome::Failed, std::move(done));
     }
   }
+  void release_snapshot(const std::string& key, std::string_view cursor) override {
+    if (is_open() && !cursor.empty()) {
+      server_of(key).release_snapshot(key, cursor);
+    }
+  }
+  std::string staging_refusal(const std::string& key, const Arrival& value) const override {
+    return is_open() ? server_of(key).staging_refusal(key, value) : "";
+  }
+  std::string rejection_of(const std::string& key) const override {
+    return is_open() ? server_of(key).rejection_of(key) : "";
+  }
   void erase(const std::string& key, Done<StoreOutcome> done) override {
     install(key, Item{}, std::move(done));
   }
@@ -278,6 +289,9 @@ class PoolStore final : public NodeStore {
   };
 
   bool is_open() const noexcept { return stage_ == Stage::Open; }
+  ServerStore& server_of(const std::string& key) const {
+    return group_->server(group_->layout().server_of(key));
+  }
   bool needs_short_keys() const noexcept {
     const NodeStoreOptions& options = context_.options;
     return options.is_redis && place_.pool == nullptr && options.scripts != nullptr &&
@@ -393,6 +407,10 @@ class PoolStore final : public NodeStore {
       has_limit = has_limit && part.limit_bytes != 0;
       if (!part.write_refusal.empty()) {
         sum.write_refusal = labelled(member->index, part.write_refusal);
+      }
+      if (part.copy_shortage_bytes > sum.copy_shortage_bytes) {
+        sum.copy_shortage_bytes = part.copy_shortage_bytes;
+        sum.copy_shortage = part.copy_shortage;
       }
       if (!part.scan_refusal.empty()) {
         sum.scan_refusal = labelled(member->index, part.scan_refusal);

@@ -46,7 +46,8 @@ struct StorePlace {
 };
 
 struct NodeStoreOptions {
-  bool is_redis = true;  // The ring's protocol; otherwise memcached's.
+  bool is_redis = true;     // The ring's protocol; otherwise memcached's.
+  bool is_managed = false;  // The node runs the server on its own host, and may set its limit.
   std::uint32_t version_db = 15;
   std::uint64_t table_bytes_max = 0;  // `version_memory_limit`; 0 means the store's own limit.
   std::uint64_t state_owner = 0;      // The NodeState::owner of this node's states; 0 accepts any.

@@ -5,6 +5,7 @@
 // Threads:  pure functions.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstddef>
@@ -49,6 +50,10 @@ void append_expiry_change(std::string& out, std::string_view key, Expiry expiry)
 
 inline bool is_redis_error(std::string_view reply) noexcept {
   return reply.starts_with('-');
+}
+/// Returns the number of a reply that is a positive integer, and otherwise 0.
+inline std::uint64_t count_in(std::string_view reply) noexcept {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(resp::integer_of(reply).value_or(0), 0));
 }
 /// Whether `command` has the name `lower`, in any letter case.
 bool has_command_name(std::string_view command, std::string_view lower) noexcept;

@@ -327,6 +327,8 @@ PROBLEMS = [
     ("seeds", {"state": {"up": False}}, "seed provider"),
     ("ring_store.refuses_writes", True, "store refuses writes"),
     ("ring_store.bytes", 10 ** 12, "of its limit"),
+    ("ring_store.copy_shortage", "lacks 1 MiB", "copy would fail"),
+    ("convergence.transfers", "dc/b/0 has 5 % of the key", "copying a large key"),
     ("convergence.state", "store_down", "cannot serve"),
     ("convergence.state", "foreign", "belongs to another ring"),
     ("convergence.state", "replaced", "has replaced this node"),

@@ -66,8 +66,13 @@ void Exports::after_work(const Stamp& ballot, const log::Work& work) {
 
 void Exports::tick() {
   std::erase_if(open_, [this](const auto& entry) {
-    const RangeExport& one = *entry.second;
-    return !one.is_answering() && node_.environment.now() - one.answered_at() > kExportIdleMax;
+    RangeExport& one = *entry.second;
+    const bool is_abandoned =
+        !one.is_answering() && node_.environment.now() - one.answered_at() > kExportIdleMax;
+    if (is_abandoned) {
+      one.fail("the backup has stopped reading");
+    }
+    return is_abandoned;
   });
 }
 

@@ -24,11 +24,6 @@ constexpr std::size_t kExportChangingKeysMax = 256;
 /// Beyond this number the export forgets which keys it has saved, and may save them twice.
 constexpr std::size_t kExportSavedKeysMax = 100'000;
 constexpr base::Millis kExportBacklogPoll{5};
-constexpr std::size_t kExportShownKeyBytes = 100;
-
-std::string exported_key_text(std::string_view name) {
-  return "'" + std::string(plain_key_of(name).substr(0, kExportShownKeyBytes)) + "'";
-}
 
 }  // namespace
 
@@ -50,7 +45,9 @@ void RangeExport::fail(std::string reason) {
   }
   chunks_.clear();
   saved_.clear();
-  unfinished_.clear();
+  for (const auto& [key, value] : std::exchange(unfinished_, {})) {
+    node_.store.release_snapshot(key, value.cursor);
+  }
   backlog_bytes_ = 0;
 }
 
@@ -291,7 +288,7 @@ void RangeExport::after_work(const log::Work& work) {
       if (!was_saved && is_original(key.version) && key.expiry != kAbsent &&
           !declared_.contains(key.name)) {
         fail("it leads the range, and a script has written the undeclared key " +
-             exported_key_text(key.name) + "; pause such scripts, or give the range a follower");
+             shown_key(key.name) + "; pause such scripts, or give the range a follower");
       }
     }
   };
@@ -375,14 +372,19 @@ void RangeExport::save(const std::string& key, const Loaded& loaded, bool is_sna
     fail("its store has failed");
   }
   if (!is_walking() || !is_original(loaded.item.version) || !is_unsaved(key)) {
+    node_.store.release_snapshot(key, loaded.cursor);
     return;
   }
   if (loaded.outcome == StoreOutcome::Rejected) {
-    fail("the value of " + exported_key_text(key) +
-         " is unreadable, or above 512 MiB in a ring that copies values whole");
+    fail(loaded.facts.refusal.empty()
+             ? "the value of " + shown_key(key) +
+                   " is unreadable, or above 512 MiB in a ring that copies values whole"
+             : "it " + loaded.facts.refusal);
     return;
   }
-  unfinished_.erase(key);
+  if (const auto earlier = unfinished_.extract(key)) {
+    node_.store.release_snapshot(key, earlier.mapped().cursor);
+  }
   if (loaded.cursor.empty() || is_snapshot) {
     saved_.emplace(segment(key), key);
   }
@@ -399,11 +401,13 @@ void RangeExport::save_next_piece() {
         const auto found = unfinished_.find(name);
         // Otherwise the value has begun again from a snapshot.
         if (found != unfinished_.end() && found->second.cursor == asked.cursor) {
-          unfinished_.erase(found);
           if (loaded.outcome != StoreOutcome::Done || loaded.item.version != asked.version) {
-            fail("the value of " + exported_key_text(name) + " has changed or become unreadable");
-          } else if (loaded.item.is_present()) {
-            add_to_chunk(name, loaded, false);
+            fail("the value of " + shown_key(name) + " has changed or become unreadable");
+          } else {
+            unfinished_.erase(found);
+            if (loaded.item.is_present()) {
+              add_to_chunk(name, loaded, false);
+            }
           }
         }
         walk();

@@ -43,7 +43,8 @@ class RangeExport : public std::enable_shared_from_this<RangeExport> {
   /// Saves the keys that `work` may change. The work must wait for `done`.
   void before_work(const log::Work& work, StepDone done);
   void after_work(const log::Work& work);
-  /// Ends the export, and frees its memory. The first reason goes into the next reply.
+  /// Ends the export, and frees its memory and its snapshots. The first reason goes into the next
+  /// reply.
   void fail(std::string reason);
 
   bool is_answering() const noexcept { return is_answering_; }

@@ -45,7 +45,9 @@ log::Tuning LogDirectory::tuning() const {
                      settings.own_rack_grace};
   tuning.removed_for_test = settings.removed_for_test;
   const auto own = std::ranges::count(node_.layout().ranges(), true, &Range::is_own);
-  tuning.tail_bytes_max /= static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
+  const auto shares = static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
+  tuning.tail_bytes_max /= shares;
+  tuning.kept_bytes_max /= shares;
   tuning.balances_leaders = node_.layout().ranges().size() > 1;
   return tuning;
 }

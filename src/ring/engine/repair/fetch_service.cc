@@ -8,6 +8,7 @@
 
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
+#include "ring/engine/repair/snapshots.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
@@ -15,11 +16,13 @@ namespace {
 
 class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
  public:
-  FetchOperation(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
-                 Fetch request, Respond<FetchReply> respond)
+  FetchOperation(NodeContext& node, const FetchSources& sources, NodeId sender, Fetch request,
+                 Respond<FetchReply> respond)
       : node_(node),
-        replica_(replica),
-        logs_(logs),
+        replica_(sources.replica),
+        logs_(sources.logs),
+        snapshots_(sources.snapshots),
+        sender_(sender),
         request_(std::move(request)),
         log_(request_.leader.value_or(LeaderTerm())),
         respond_(std::move(respond)),
@@ -58,7 +61,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
       take(wave_[at], std::move(loaded));
     };
     node_.store.load_wave(
-        std::move(keys), {request_.format, request_.cursor},
+        std::move(keys), {request_.format, request_.cursor, is_urgent()},
         {.on_key = on_key, .on_end = [self = shared_from_this()] { self->load_wave(); }});
   }
 
@@ -74,6 +77,10 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   bool is_for_log() const { return !log_.ballot.is_zero(); }
+
+  /// Whether commits wait for the receiver. It would retry a refused fetch for ever, while the
+  /// range stands still. A founder, whose term is 0, copies only while its range has no log.
+  bool is_urgent() const { return is_for_log() && (log_.term == 0 || logs_.awaits(log_, sender_)); }
 
   /// Whether this node still has the data that the log's copy expects. That copy also removes the
   /// keys that its source lacks, so a source that has lost its data must not answer. Such a loss
@@ -95,6 +102,23 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   void take(std::size_t index, Loaded&& loaded) {
+    const std::string& key = request_.wanted[index].key;
+    const bool is_piece = !request_.cursor.value_or("").empty();
+    if ((is_piece || !loaded.cursor.empty()) && node_.peers.offers_protocol_7(sender_)) {
+      if (!reply_.terms) {
+        reply_.terms = {is_urgent(), std::vector<PieceFacts>(reply_.items.size())};
+      }
+      reply_.terms->facts[index] = loaded.facts;
+    }
+    take_item(index, loaded);
+    if (is_piece && reply_.items[index].outcome == Fetched::Outcome::Found) {
+      snapshots_.on_piece(sender_, key, *request_.cursor, loaded.cursor);
+    } else if (is_piece) {
+      node_.store.release_snapshot(key, loaded.cursor);
+    }
+  }
+
+  void take_item(std::size_t index, Loaded& loaded) {
     const Record& wanted = request_.wanted[index];
     Fetched& fetched = reply_.items[index];
     const bool is_unreadable = loaded.outcome == StoreOutcome::Rejected &&
@@ -103,7 +127,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     if (is_unreadable && is_for_log()) {
       node_.state.note_failed_copy();
     }
-    if (loaded.outcome == StoreOutcome::Failed || is_unreadable ||
+    if (loaded.outcome == StoreOutcome::Failed || is_unreadable || !loaded.facts.refusal.empty() ||
         replica_.is_suspect(wanted.key)) {
       fetched.outcome = Fetched::Outcome::Unavailable;
       return;
@@ -121,7 +145,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
       fetched.item = std::move(loaded.item);
       bytes_ += fetched.item.value.bytes.size();
       if (reply_.cursors) {
-        reply_.cursors->at(index) = std::move(loaded.cursor);
+        reply_.cursors->at(index) = loaded.cursor;
       }
     }
   }
@@ -129,6 +153,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   NodeContext& node_;
   const LocalReplica& replica_;
   const LocalLogs& logs_;
+  Snapshots& snapshots_;
+  NodeId sender_;
   Fetch request_;
   LeaderTerm log_;  // Its ballot is zero unless a log copies the keys.
   FetchReply reply_;
@@ -142,9 +168,17 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
 
 }  // namespace
 
-void serve_fetch(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
-                 Fetch request, Respond<FetchReply> respond) {
-  std::make_shared<FetchOperation>(node, replica, logs, std::move(request), std::move(respond))
+void serve_fetch(NodeContext& node, const FetchSources& sources, NodeId sender, Fetch request,
+                 Respond<FetchReply> respond) {
+  if (request.cursor == kReleaseCursor) {
+    for (const Record& wanted : request.wanted) {
+      sources.snapshots.release(sender, wanted.key);
+    }
+    FetchReply reply;
+    respond(&reply);
+    return;
+  }
+  std::make_shared<FetchOperation>(node, sources, sender, std::move(request), std::move(respond))
       ->load_wave();
 }
 

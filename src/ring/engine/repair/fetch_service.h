@@ -14,13 +14,20 @@ namespace kvferry::convergence {
 
 class LocalLogs;
 class LocalReplica;
+class Snapshots;
 struct NodeContext;
+
+struct FetchSources {
+  const LocalReplica& replica;
+  const LocalLogs& logs;
+  Snapshots& snapshots;
+};
 
 /// A reply takes no further value once it has this many bytes.
 inline constexpr std::size_t kFetchReplyBytes = std::size_t{4} << 20;
 
 /// `respond` runs once, possibly before this returns, or never if `node` is destroyed first.
-void serve_fetch(NodeContext& node, const LocalReplica& replica, const LocalLogs& logs,
-                 Fetch request, Respond<FetchReply> respond);
+void serve_fetch(NodeContext& node, const FetchSources& sources, NodeId sender, Fetch request,
+                 Respond<FetchReply> respond);
 
 }  // namespace kvferry::convergence

@@ -41,6 +41,7 @@ void LocalReplica::note_change(const std::string& key, const Version& before,
                                const Version& after) {
   node_.records.note(key, before, after);
   unrepairable_.on_written(key, after);
+  node_.transfers.on_written(key);
   observer_.on_unordered_write(key, before, after);
   if (!suspects_.empty()) {
     suspects_.erase(key);
@@ -52,6 +53,7 @@ void LocalReplica::note_change(const std::string& key, const Version& before,
 
 void LocalReplica::note_logged(std::string_view key, const Version& before, const Version& after) {
   node_.records.note(key, before, after);
+  node_.transfers.on_written(key);
   if (unrepairable_.count() != 0) {
     unrepairable_.on_written(std::string(key), after);
   }
@@ -86,7 +88,12 @@ void LocalReplica::after_install(const std::string& key, const Version& before,
   if (outcome == StoreOutcome::Done) {
     note_change(key, before, after);
   } else if (outcome == StoreOutcome::Rejected) {
-    node_.state.note_full();
+    if (const std::string cause = node_.store.rejection_of(key); cause.empty()) {
+      node_.state.note_full();
+    } else {
+      node_.transfers.note_failure(key, node_.name(node_.self()) + " " + cause,
+                                   node_.environment.now());
+    }
   }
 }
 

@@ -39,6 +39,10 @@ class LocalLogs {
   virtual base::Millis site_lag_of(NodeId id) const = 0;
   /// Whether this node leads that log in that term.
   virtual bool leads(const LeaderTerm& term) const = 0;
+  /// Whether it does, and its commits wait until that follower has applied more entries.
+  virtual bool awaits(const LeaderTerm& term, NodeId follower) const = 0;
+  /// Whether this node's replica is about to give the key that version, by applying its log.
+  virtual bool will_apply(std::string_view key, const Version& version) const = 0;
   /// Whether the owner is a current replica of the range's log, and that log has all entries that
   /// this node knows to be committed. It is true if the ring has no logs.
   virtual bool is_followed_by(NodeId owner, const Range& range) const = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <numeric>
 #include <utility>
 
@@ -48,13 +49,13 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
       request.wanted.push_back(wanted_[asked_.back()]);
     }
     if (!options_.has_locks) {
-      fetch_items(node_, source_, std::move(request), is_background(),
+      fetch_items(node_, source_, std::move(request), fetch_options(),
                   [self = shared_from_this()](FetchReply* reply) { self->on_reply(reply); });
       return;
     }
     // The logs must not wait for another node_. The keys are inspected again afterwards.
     node_.side_lock.leave();
-    fetch_items(node_, source_, std::move(request), is_background(),
+    fetch_items(node_, source_, std::move(request), fetch_options(),
                 [this, self = shared_from_this()](FetchReply* reply) {
                   node_.side_lock.enter(
                       SideLock::Side::Keys,
@@ -78,6 +79,18 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
   bool is_background() const {
     return options_.cause != RepairCause::Write && options_.cause != RepairCause::Read &&
            !options_.has_locks;
+  }
+
+  /// The fetch's callback owns this object.
+  FetchOptions fetch_options() const {
+    FetchOptions options{.is_background = is_background(),
+                         .has_locks = options_.has_locks,
+                         .is_cancelled = std::bind_front(&Pull::is_obsolete, this),
+                         .is_needed = std::bind_front(&Pull::is_better, this)};
+    if (!options_.has_locks) {
+      options.will_arrive = std::bind_front(&LocalLogs::will_apply, &puller_.logs_);
+    }
+    return options;
   }
 
   void on_reply(FetchReply* reply) {

@@ -17,6 +17,7 @@
 #include "ring/engine/state/roster.h"
 #include "ring/engine/state/side_lock.h"
 #include "ring/engine/state/surroundings.h"
+#include "ring/engine/state/transfers.h"
 #include "ring/model/grace.h"
 #include "ring/model/report.h"
 #include "ring/model/settings.h"
@@ -75,6 +76,7 @@ struct NodeRuntime {
   Roster roster;
   Grace grace{self()};
   SideLock side_lock;
+  Transfers transfers;
   /// The node stores no value that a known flush covers, and has none that an applied one covers.
   /// repair/database_eraser.h turns the first kind into the second.
   FlushStamps known_flushes;

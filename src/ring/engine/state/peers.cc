@@ -164,6 +164,11 @@ bool Peers::offers_protocol_6(NodeId id) const {
          (id == node_.self() || (peer != nullptr && peer->offers_protocol_6));
 }
 
+bool Peers::offers_protocol_7(NodeId id) const {
+  return node_.settings.protocol >= kTransferProtocol && status(id) != nullptr &&
+         status(id)->offers_transfers;
+}
+
 bool Peers::lacks_flush_protocol() const {
   return node_.settings.protocol < kFlushProtocol ||
          std::ranges::any_of(

@@ -101,6 +101,8 @@ class Peers {
   bool lacks_flush_protocol() const;
   /// Whether this node has protocol 6, and the member had it in its last status.
   bool offers_protocol_6(NodeId id) const;
+  /// Whether this node has protocol 7, and the peer has offered it on its present link.
+  bool offers_protocol_7(NodeId id) const;
   /// Whether all owners of the range are known to have the `memory` store or memcached.
   bool are_caches(const Range& range) const;
 

@@ -326,6 +326,7 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
   }
   status.offers_tail = node_.settings.protocol >= kTailProtocol;
   status.offers_flush = node_.settings.protocol >= kFlushProtocol;
+  status.offers_transfers = node_.settings.protocol >= kTransferProtocol;
   if (node_.settings.protocol >= kFlushStampsProtocol) {
     status.flushes.emplace(node_.applied_flushes.all().begin(), node_.applied_flushes.all().end());
   }

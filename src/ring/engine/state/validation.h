@@ -63,7 +63,9 @@ inline bool is_valid(const Accept& request, unsigned /*segment_bits*/) {
 }
 
 inline bool is_valid(const Fetch& request, unsigned /*segment_bits*/) {
-  return request.wanted.size() <= (request.cursor.value_or("").empty() ? kRepairBatchMax : 1);
+  const std::size_t keys_max = request.cursor == kSnapshotCursor ? kBlindLoadsMax : 1;
+  return request.wanted.size() <=
+         (request.cursor.value_or("").empty() ? kRepairBatchMax : keys_max);
 }
 
 inline bool is_valid(const Hint& request, unsigned /*segment_bits*/) {

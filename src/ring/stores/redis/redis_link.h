@@ -19,10 +19,13 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "ring/model/key_name.h"
 #include "ring/stores/redis/redis_session.h"
+#include "ring/stores/redis_copy/copy_room.h"
+#include "ring/stores/redis_copy/temporary_keys.h"
 #include "ring/stores/redis_log/recent_versions.h"
 #include "ring/stores/redis_log/settlements.h"
 #include "ring/stores/server_store.h"
@@ -145,6 +148,10 @@ struct RedisLink {
   std::vector<RecordCorrection> corrections;
   RecentVersions recent;
   Settlements settlements{*this};
+  TemporaryKeys temporary_keys{*this};
+  CopyRoom copy_room{*this};
+  /// The last key whose DUMP the server has refused, and its error.
+  std::pair<std::string, std::string> refused_dump;
   /// Keys whose data may not match their record. The next opening removes both.
   std::vector<std::string> spoiled_keys;
 };

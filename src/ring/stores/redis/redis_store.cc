@@ -162,6 +162,16 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     }
   }
 
+  void release_snapshot(const std::string& /*key*/, std::string_view cursor) override {
+    release_redis_snapshot(link_, reads_, cursor);
+  }
+  std::string staging_refusal(const std::string& key, const Arrival& value) const override {
+    return link_.copy_room.staging_refusal(key, value);
+  }
+  std::string rejection_of(const std::string& key) const override {
+    return dump_rejection_of(link_, key, identity_.format());
+  }
+
   /// A full server runs HDEL too, and each record is independent, so this needs no transaction.
   void erase_tombstones(std::span<const std::string> keys, Done<StoreOutcome> done) override {
     if (!link_.write_ban.empty()) {
@@ -238,6 +248,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     identity_.open();
   }
   void on_check_due() override {
+    link_.copy_room.review_largest();
     identity_.check();
     installer_.review(true);
   }
@@ -250,6 +261,7 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     link_.recent.clear();
     link_.settlements.abandon();
     wave_history_ = {};
+    link_.refused_dump = {};
     installer_.on_opened();
     opening.takes_pieces = link_.copies_pieces;
     listener_->on_store_opened(std::move(opening));

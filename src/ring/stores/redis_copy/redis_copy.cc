@@ -1,6 +1,7 @@
 #include "ring/stores/redis_copy/redis_copy.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <utility>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/backup.h"
 #include "ring/model/grace.h"
+#include "ring/model/report.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
@@ -21,6 +23,13 @@ constexpr std::string_view kSnapshotPrefix = "kvf:snapshot:";
 constexpr std::string_view kStagingPrefix = "kvf:staging:";
 /// No client's key can have this name, and a client's hash field is very unlikely to have it.
 constexpr std::string_view kStagedField = kDatabaseMark;
+
+/// In the server, a collection takes up to this many bytes of memory for each byte of its encoding,
+/// and its time grows alike.
+constexpr std::uint64_t kMemoryPerValueByteMax = 8;
+
+/// The elements of a reply to kLoadScript. That for a whole value ends with the content.
+enum LoadPart : std::uint8_t { kEncoding, kPosition, kContent, kSize, kPerMille, kGrown, kParts };
 
 /// What Loaded::cursor encodes.
 struct PieceCursor {
@@ -42,6 +51,7 @@ struct ValueLoad {
   std::string key;
   PieceCursor cursor{};
   ValueForm form{};
+  bool is_urgent = false;
   Store::Done<Loaded> done{};
 };
 
@@ -49,11 +59,12 @@ std::string snapshot_name(std::uint64_t id) {
   return std::string(kSnapshotPrefix) + std::to_string(id);
 }
 
-/// Completes `loaded` from the reply to kLoadScript.
-void take_piece(const PieceCursor& asked, std::string_view reply, Loaded& loaded) {
-  std::vector<std::string_view> parts;
+/// Completes `loaded` from the reply to kLoadScript, and leaves its elements in `parts`.
+void take_piece(const PieceCursor& asked, std::string_view reply,
+                std::vector<std::string_view>& parts, Loaded& loaded) {
   const bool is_later = !asked.snapshot.empty() && !asked.position.empty();
-  if (!resp::split_array(reply, parts) || (parts.size() != 3 && (is_later || !parts.empty()))) {
+  if (!resp::split_array(reply, parts) ||
+      (parts.size() <= kContent && (is_later || !parts.empty()))) {
     loaded = {.outcome = StoreOutcome::Rejected, .item = {.version = loaded.item.version}};
     return;
   }
@@ -63,24 +74,28 @@ void take_piece(const PieceCursor& asked, std::string_view reply, Loaded& loaded
     loaded.item.expiry = kAbsent;
     return;
   }
-  const std::string_view position = resp::bulk_of(parts[1]).value_or("");
-  const std::string_view bytes = resp::bulk_of(parts[2]).value_or(parts[2]);
+  const std::string_view position = resp::bulk_of(parts[kPosition]).value_or("");
+  const std::string_view bytes = resp::bulk_of(parts[kContent]).value_or(parts[kContent]);
   if (bytes.size() > kWholeValueBytesMax) {
     loaded = {.outcome = StoreOutcome::Rejected, .item = {.version = loaded.item.version}};
     return;
   }
   // A collection without elements is a hash whose last field has just expired.
-  if (bytes == "*0\r\n" && parts[2] == bytes && asked.position.empty()) {
+  if (bytes == "*0\r\n" && parts[kContent] == bytes && asked.position.empty()) {
     loaded.item.expiry = kAbsent;
     return;
   }
   const auto encoding =
-      is_later ? asked.encoding : static_cast<std::uint8_t>(resp::integer_of(parts[0]).value_or(0));
+      is_later ? asked.encoding
+               : static_cast<std::uint8_t>(resp::integer_of(parts[kEncoding]).value_or(0));
   loaded.item.value = {.encoding = encoding, .bytes = std::string(bytes)};
   loaded.cursor = position.empty() || position == kSnapshotCursor
                       ? std::string(position)
                       : encode(PieceCursor{std::string(position), asked.snapshot,
                                            loaded.item.version, loaded.item.expiry, encoding});
+  if (parts.size() == kParts) {
+    loaded.facts = {count_in(parts[kSize]), static_cast<std::uint16_t>(count_in(parts[kPerMille]))};
+  }
 }
 
 /// Sends PEXPIRETIME behind the command that the caller has added, and passes the reply of that
@@ -105,21 +120,38 @@ void finish_round(ValueLoad load, base::Millis extra_time, Next next) {
       });
 }
 
+void on_script_reply(ValueLoad load, std::string_view reply, Loaded loaded) {
+  std::vector<std::string_view> parts;
+  take_piece(load.cursor, reply, parts, loaded);
+  if (!load.cursor.snapshot.empty() && load.cursor.position.empty()) {
+    load.link.temporary_keys.end_growth(load.cursor.snapshot,
+                                        parts.size() == kParts ? count_in(parts[kGrown]) : 0);
+    if (parts.size() == 2) {
+      loaded.facts.refusal = load.link.copy_room.shortage_text(load.key, count_in(parts.front()),
+                                                               count_in(parts.back()));
+    }
+  }
+  load.done(std::move(loaded));
+}
+
 void load_by_script(ValueLoad load) {
-  const RedisLink& link = load.link;
+  RedisLink& link = load.link;
+  const CopyRoom& room = link.copy_room;
+  const bool takes_snapshot = !load.cursor.snapshot.empty() && load.cursor.position.empty();
+  if (takes_snapshot) {
+    link.temporary_keys.begin_growth(
+        load.cursor.snapshot, load.cursor.snapshot,
+        std::max(room.used_bytes(), link.temporary_keys.configured_limit()));
+  }
   const std::uint32_t database = database_of(load.key);
   append_command(load.reads.commands_in(database),
                  {"EVAL", kLoadScript, "0", Decimal(link.server_database(database)).text(),
                   link.version_db_text, plain_key_of(load.key), load.cursor.snapshot,
                   load.cursor.position, Decimal(load.form.budget).text(), load.form.dumps,
-                  load.form.takes_field_times ? "1" : "0", kStagingLifetimeMs});
-  const bool is_bounded =
-      load.form.budget != 0 && (load.cursor.snapshot.empty() || !load.cursor.position.empty());
-  finish_round(std::move(load), is_bounded ? base::Millis(0) : kSlowWorkTimeMax,
-               [](ValueLoad held, std::string_view reply, Loaded loaded) {
-                 take_piece(held.cursor, reply, loaded);
-                 held.done(std::move(loaded));
-               });
+                  load.form.takes_field_times ? "1" : "0", kStagingLifetimeMs,
+                  load.is_urgent ? "" : room.ceiling(), Decimal(room.dump_factor()).text()});
+  const bool is_bounded = load.form.budget != 0 && !takes_snapshot;
+  finish_round(std::move(load), is_bounded ? base::Millis(0) : kSlowWorkTimeMax, on_script_reply);
 }
 
 /// Reads a key as a short string first. Most keys are such strings, for which kLoadScript would
@@ -149,6 +181,11 @@ std::string staging_name(std::uint64_t id) {
   return std::string(kStagingPrefix) + std::to_string(id);
 }
 
+std::string name_after(const Piece& piece) {
+  return staging_name(piece.id) +
+         (piece.kind == Piece::Kind::More ? ":" + std::to_string(piece.index) : "");
+}
+
 /// Appends kStageScript, or returns false for a malformed piece. A value has another name after
 /// each piece, so neither a gap nor an unfinished value can go unnoticed.
 bool append_stage(std::string& out, const RedisLink& link, const std::string& key,
@@ -166,8 +203,7 @@ bool append_stage(std::string& out, const RedisLink& link, const std::string& ke
   }
   const std::string name = staging_name(piece.id);
   const std::string previous = piece.index == 0 ? "" : name + ":" + std::to_string(piece.index - 1);
-  const std::string next =
-      piece.kind == Piece::Kind::More ? name + ":" + std::to_string(piece.index) : name;
+  const std::string next = name_after(piece);
   const Decimal database(link.server_database(database_of(key)));
   const Decimal width(element_width(encoding));
   words.insert(
@@ -193,19 +229,27 @@ void append_commit(std::string& out, const RedisLink& link, std::uint32_t databa
   }
 }
 
-/// Sends `count` commands, and reports whether the last one has succeeded.
-void send_staging(RedisLink& link, std::string_view commands, std::size_t count,
-                  base::Millis extra_time, Store::Done<StoreOutcome> done) {
+/// Sends `count` commands for `key`, and reports whether the last one has succeeded. `on_size`
+/// receives the number that it has returned.
+template <typename OnSize>
+void send_staging(RedisLink& link, const std::string& key, std::string_view commands,
+                  std::size_t count, base::Millis extra_time, OnSize on_size) {
   link.session.send(commands);
   link.session.expect(
-      count, extra_time, [&link, finish = std::move(done)](Replies replies) mutable {
-        if (!link.accept_outages(replies)) {
-          finish(StoreOutcome::Failed);
-        } else {
-          const bool is_done = !replies.all.empty() &&
-                               (replies.all.back() == ":1\r\n" || replies.all.back() == "+OK\r\n");
-          finish(is_done ? StoreOutcome::Done : StoreOutcome::Rejected);
+      count, extra_time, [&link, key, finish = std::move(on_size)](Replies replies) mutable {
+        if (const bool is_open = link.accept_outages(replies); !is_open || replies.all.empty()) {
+          finish(is_open ? StoreOutcome::Rejected : StoreOutcome::Failed, 0);
+          return;
         }
+        if (const std::optional<std::string_view> error = resp::bulk_of(replies.all.front())) {
+          link.refused_dump = {key, std::string(*error)};
+        } else if (link.refused_dump.first == key &&
+                   (replies.all.front() == ":0\r\n" || replies.all.back() == "+OK\r\n")) {
+          link.refused_dump = {};  // The server is full now, or has taken the value.
+        }
+        const std::uint64_t size = count_in(replies.all.back());
+        const bool is_done = size != 0 || replies.all.back() == "+OK\r\n";
+        finish(is_done ? StoreOutcome::Done : StoreOutcome::Rejected, size);
       });
 }
 
@@ -239,7 +283,8 @@ void append_wave_load(std::string& out, const RedisLink& link, const ValueForm& 
 }
 
 void take_first_piece(std::string_view reply, Loaded& loaded) {
-  take_piece({}, reply, loaded);
+  std::vector<std::string_view> parts;
+  take_piece({}, reply, parts, loaded);
 }
 
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
@@ -249,6 +294,7 @@ void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                  .reads = reads,
                  .key = key,
                  .form = ValueForm::of(link, terms, own_format),
+                 .is_urgent = terms.is_urgent,
                  .done = std::move(done)};
   const std::string_view cursor = load.form.budget == 0 ? "" : terms.cursor.value_or("");
   if (cursor == kSnapshotCursor) {
@@ -265,26 +311,60 @@ void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
   load_by_script(std::move(load));
 }
 
+void release_redis_snapshot(RedisLink& link, RedisReads& reads, std::string_view cursor) {
+  if (PieceCursor named; decode(cursor, named) && named.snapshot.starts_with(kSnapshotPrefix)) {
+    reads.flush();
+    std::string command;
+    append_command(command, {"UNLINK", named.snapshot});
+    link.session.send(command);
+    link.session.expect(1, {}, [](Replies /*replies*/) {});
+  }
+}
+
+std::string dump_rejection_of(const RedisLink& link, const std::string& key,
+                              std::string_view own_format) {
+  const auto& [name, error] = link.refused_dump;
+  return error.empty() || name != key
+             ? ""
+             : fmt::format(
+                   "cannot restore the key {}, because its server, {}, answers {}. A stream or a "
+                   "module's value travels in the DUMP format of its server, so give all nodes the "
+                   "same product, version and modules",
+                   shown_key(key), own_format, quote_reply(error));
+}
+
 void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& piece,
                        Store::Done<StoreOutcome> done) {
   std::string command;
   const bool is_sound = append_stage(command, link, key, piece, piece.value);
-  send_staging(link, command, is_sound ? 1 : 0,
+  const std::string id = piece.kind == Piece::Kind::Discard ? "" : staging_name(piece.id);
+  const std::size_t added = piece.value.bytes.size();
+  if (!id.empty()) {
+    // The piece may make a hash table double, or be the last one of a compressed DUMP.
+    const std::uint64_t earlier = link.temporary_keys.bytes_of(id);
+    link.temporary_keys.begin_growth(id, name_after(piece),
+                                     earlier + (kMemoryPerValueByteMax * added));
+  }
+  send_staging(link, key, command, is_sound ? 1 : 0,
                piece.kind == Piece::Kind::Last ? kSlowWorkTimeMax : base::Millis(0),
-               std::move(done));
+               [&link, id, added, finish = std::move(done)](StoreOutcome outcome,
+                                                            std::uint64_t size) mutable {
+                 link.temporary_keys.end_growth(id, size, size == 0 ? 0 : added);
+                 finish(StoreOutcome{outcome});
+               });
 }
 
 void install_by_staging(RedisLink& link, const std::string& key, const Item& item,
                         Store::Done<StoreOutcome> done) {
-  // In the server, a collection takes up to this many bytes of memory for each byte of its
-  // encoding, and its time grows alike.
-  constexpr std::uint64_t kMemoryPerValueByteMax = 8;
+  auto finish = [next = std::move(done)](StoreOutcome outcome, std::uint64_t /*size*/) mutable {
+    next(StoreOutcome{outcome});
+  };
   Piece whole{.id = hash_bytes(key), .kind = Piece::Kind::Last};
   std::string commands;
   const bool is_staged = item.value.encoding == kStagedEncoding;
   if (is_staged ? !decode(item.value.bytes, whole.id)
                 : !append_stage(commands, link, key, whole, item.value)) {
-    send_staging(link, {}, 0, {}, std::move(done));
+    send_staging(link, key, {}, 0, {}, std::move(finish));
     return;
   }
   const std::array<char, kVersionBytes> record = pack_version(item.version);
@@ -294,8 +374,9 @@ void install_by_staging(RedisLink& link, const std::string& key, const Item& ite
   append_segment_name(commands, segment_of(key));
   append_bulk(commands, key);
   append_bulk(commands, {record.data(), item.version.is_zero() ? 0 : record.size()});
-  send_staging(link, commands, is_staged ? 1 : 2,
-               backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()), std::move(done));
+  send_staging(link, key, commands, is_staged ? 1 : 2,
+               backend::time_for_bytes(kMemoryPerValueByteMax * commands.size()),
+               std::move(finish));
 }
 
 void append_staged_restore(std::string& out, std::string_view key, std::uint64_t id,

@@ -38,6 +38,12 @@ void take_first_piece(std::string_view reply, Loaded& loaded);
 void load_redis_item(RedisLink& link, RedisReads& reads, const std::string& key,
                      const LoadTerms& terms, std::string_view own_format, Store::Done<Loaded> done);
 
+/// Store::release_snapshot().
+void release_redis_snapshot(RedisLink& link, RedisReads& reads, std::string_view cursor);
+/// Store::rejection_of().
+std::string dump_rejection_of(const RedisLink& link, const std::string& key,
+                              std::string_view own_format);
+
 /// Store::stage().
 void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& piece,
                        Store::Done<StoreOutcome> done);

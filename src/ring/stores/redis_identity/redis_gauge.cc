@@ -29,10 +29,9 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
   link_.scripts = {.cached_bytes = info_number(info, "used_memory_scripts_eval"),
                    .evicts = !resp::info_field(info, "evicted_scripts").empty(),
                    .has_libraries = info_number(info, "number_of_libraries") != 0};
-  StoreFigures figures{.items = keys_,
-                       .bytes = info_number(info, "used_memory"),
-                       .limit_bytes = info_number(info, "maxmemory"),
-                       .evictions = info_number(info, "evicted_keys")};
+  StoreFigures figures{.items = keys_, .evictions = info_number(info, "evicted_keys")};
+  link_.temporary_keys.on_limit_read(info_number(info, "maxmemory"));
+  link_.copy_room.measure(info, figures);
   // A step of the clock may already have removed the last expiring key.
   figures.has_expiring_keys = link_.has_expiring_keys || info_number(info, "expired_keys") != 0;
   figures.eviction_policy = evicts_by(info) ? resp::info_field(info, "maxmemory_policy") : "";

@@ -140,6 +140,8 @@ void RedisIdentity::identify(std::uint64_t databases) {
   const auto denied_pieces = ask.add({"EVAL", kPermissionScript, "0", kPieceCommands});
   const auto denied = ask.add({"EVAL", kPermissionScript, "0", kNeededCommands});
   const auto neighbours = ask.add_encoded(neighbour_read(tenancy_.neighbours()));
+  const auto limit =
+      ask.add({"EVAL", kCleanScript, "0", link_.version_db_text}, Pipeline::OnError::PassOn);
   const auto info = add_identity_info(ask);
   const auto state = ask.add({"GET", kStateKey});
   const auto saves = ask.add({"HGETALL", kSavesKey});
@@ -164,6 +166,8 @@ void RedisIdentity::identify(std::uint64_t databases) {
     }
     read_databases(answers[count], answers[used]);
     link_.has_seen_loss = link_.has_seen_loss || gauge_.may_hide_flush(answers[info]);
+    link_.temporary_keys.on_cleaned(count_in(answers[limit]),
+                                    info_number(answers[info], "maxmemory"));
     if (gauge_.measure(answers[info], answers[probe])) {
       on_identified(answers[info], answers.text(state), save_count);
     }

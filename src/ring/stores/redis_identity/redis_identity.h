@@ -3,8 +3,10 @@
 // An opening takes three round trips:
 //
 // 1. Log in, list the server's clients, and check that no other node uses it (redis_tenancy.h).
-// 2. Name the connection, kill earlier ones of that name, then read the server's identity and the
-//    state key, from which opening_verdict.h decides whether data is lost.
+// 2. Name the connection, kill earlier ones of that name, and delete their temporary keys. Then
+// read
+//    the server's identity and the state key, from which opening_verdict.h decides whether data is
+//    lost.
 // 3. Write the state key with that identity, write the records of pending keys, and remove records
 //    that can no longer be trusted.
 //

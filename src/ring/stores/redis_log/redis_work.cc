@@ -98,6 +98,7 @@ void RedisWork::add_records(bool reads_old, std::string_view hard_state) {
     }
     if (!key.stored.is_zero()) {
       append_record_change(records_.add(), key.name, key.stored);
+      link_.copy_room.note_written(key.name, key.hash);
     }
   }
   if (hard_state.empty()) {

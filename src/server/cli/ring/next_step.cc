@@ -83,7 +83,8 @@ class StepFinder {
           "itself",
           {command("status")}};
     }
-    if (!report_.store.write_refusal.empty() || report_.unrepairable_keys != 0) {
+    if (!report_.store.write_refusal.empty() ||
+        (report_.unrepairable_keys != 0 && report_.copy_obstacle.empty())) {
       return NextStep{
           "make room in this node's store, or correct the cause above. Then copy the writes that "
           "it has missed",

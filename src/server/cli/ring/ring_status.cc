@@ -183,6 +183,9 @@ std::string running_jobs_text(const convergence::Report& report) {
   if (report.recovery.is_running && report.condition >= Condition::Recovering) {
     text += fmt::format("recovery: {}\n", segments_text(report.recovery));
   }
+  for (const convergence::TransferReport& transfer : report.transfers) {
+    text += fmt::format("copy: {}\n", base::terminal_safe(transfer_text(transfer)));
+  }
   if (report.handover.is_running) {
     text += fmt::format("handover: {}\n", segments_text(report.handover));
   }
@@ -261,6 +264,10 @@ std::string store_problems_text(const convergence::Report& report) {
         "health\n",
         report.store.slow_commit_ms);
   }
+  if (!report.store.copy_shortage.empty()) {
+    text += fmt::format("warning: a backup or a replica's copy would fail, because this node {}\n",
+                        base::terminal_safe(report.store.copy_shortage));
+  }
   if (!report.store.eviction_policy.empty()) {
     text += fmt::format(
         "warning: this node's server has the maxmemory-policy {}, but a ring over Redis does not "
@@ -322,8 +329,9 @@ std::string status_text(const convergence::Report& report) {
   text += running_jobs_text(report);
   text += down_members_text(report);
   text += store_problems_text(report);
-  // A store that refuses writes has its own advice above.
-  if (report.unrepairable_keys != 0 && report.store.write_refusal.empty()) {
+  // A store that refuses writes, and an obstacle to a copy, have their own advice.
+  if (report.unrepairable_keys != 0 && report.store.write_refusal.empty() &&
+      report.copy_obstacle.empty()) {
     text += fmt::format(
         "unrepairable keys: {}; see the node's log, then free memory or run equal "
         "server versions\n",

@@ -254,7 +254,8 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
     ...memberFindings(own, peers),
     own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
       "An election needs a majority of the replicas. Bring the failed nodes back."),
-    (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX && !isAnyFailed) &&
+    ...own.transfers.split("\n").map((line) => line !== "" && problem("warn", "A replica is copying a large key:", `${line}.`)),
+    own.transfers === "" && (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX && !isAnyFailed) &&
       problem("warn", "A follower is far behind its leader.", "If it does not catch up, check its store and its network."),
     ...peers.flatMap(({ name, state, synced_age_seconds: age = 0, clock_offset_seconds: offset, refuses_writes: refuses }) => [
       age > BEHIND_SECONDS_MAX && !hasFailed(own.state) && !hasFailed(state) &&
@@ -263,7 +264,7 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
       Math.abs(offset) > CLOCK_OFFSET_SECONDS_MAX && problem("warn", `The clock of ${name} is off by ${seconds(Math.abs(offset))}.`,
         "Synchronise the nodes' clocks."),
     ]),
-    own.unrepairable_keys > 0 && problem("warn", `${plural(own.unrepairable_keys, "key")} cannot be repaired.`,
+    own.unrepairable_keys > 0 && own.copy_obstacle === "" && problem("warn", `${plural(own.unrepairable_keys, "key")} cannot be repaired.`,
       "Free memory in the store, run equal server versions, or delete the keys."),
     grows(({ convergence }) => convergence?.store_resets) &&
       problem("warn", "This node's store has lost its data.", "The node copies it back from the other replicas."),
@@ -289,6 +290,7 @@ function ringStoreFindings(stats) {
       "Unless the ring is meant as a cache, give its stores more memory or add nodes."),
     store.refuses_writes && (!durable || durable.writable && !durable.full) &&
       problem("bad", "This node's store refuses writes.", store.write_refusal),
+    store.copy_shortage !== "" && problem("warn", "A backup or a replica's copy would fail.", `This node ${store.copy_shortage}.`),
     !durable && store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
       problem("warn", `This node's store uses ${percent(store.bytes / store.limit_bytes)} of its limit.`, "Give it more room, or add nodes."),
   ] : [];

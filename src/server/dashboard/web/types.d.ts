@@ -76,6 +76,8 @@ export interface RingStore {
   evictions: number;
   refuses_writes: boolean;
   write_refusal: string;
+  /** It continues a sentence about the node, and is empty while the store has room for a copy. */
+  copy_shortage: string;
 }
 
 export interface Convergence {
@@ -86,6 +88,9 @@ export interface Convergence {
   generation: number;
   /** One sentence per line, which may equal `blocked_by`. Parts of the text come from peers. */
   notices: string;
+  /** One line for each large key that a member is copying. */
+  transfers: string;
+  copy_obstacle: string;
   unrepairable_keys: number;
   ranges: { without_leader: number; copying_replicas: number; behind_entries_max: number };
   hints: Counts;

@@ -30,6 +30,7 @@ void Applier::forget_fetched() {
   damaged_.clear();
   ++fetch_id_;
   is_fetching_ = false;
+  has_failed_fetch_ = false;
   fetches_ = 0;
   fetch_retry_.reset();
 }
@@ -50,6 +51,10 @@ void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
   is_forced_ = is_forced;
   deadline_ = kPersistent;
   has_installed_ = false;
+  if (is_current() && !(fetched_linked_.empty() && joint_.empty())) [[unlikely]] {
+    fetched_linked_.clear();
+    joint_.clear();
+  }
   if (!work.entries.empty() && (is_fetching_ || !fetch_retry_.is_due(node_.environment.now()))) {
     node_.environment.after(base::Millis(0), [self = share()] { self->finish(Outcome::Later); });
     return;
@@ -128,7 +133,7 @@ void Applier::on_inspected(const Inspection& found) {
   std::ranges::copy_if(damaged_, std::inserter(plan_.missing, plan_.missing.end()),
                        [this](const std::string& key) { return !fetched_.contains(key); });
   if (!plan_.missing.empty()) {
-    fetch(plan_.missing);
+    fetch_missing();
     put_off(fetches_ <= kFetchesWhileCurrentMax);
   } else if (is_current() && work_->ahead_time > work_->entries.back().time) {
     put_off(node_.environment.now() - fetched_at_ < node_.settings.log.election_timeout);
@@ -153,15 +158,46 @@ void Applier::put_off(bool is_patient) {
   finish(is_patient || !is_current() ? Outcome::Later : Outcome::Ahead);
 }
 
-void Applier::fetch(const std::set<std::string>& keys) {
+/// An effect that writes several keys, such as RENAME, runs only if none of them is ahead. Keys
+/// that are fetched at different times can therefore keep invalidating each other. Once a key is
+/// missing for that reason again, the applier fetches all those keys as they are at one instant.
+void Applier::fetch_missing() {
+  bool is_repeated = false;
+  if (fetched_linked_.size() > kRepairBatchMax) {
+    fetched_linked_.clear();
+  }
+  for (const std::string& key : plan_.linked) {
+    const bool is_due = plan_.missing.contains(key) && !fetched_.contains(key);
+    is_repeated = (is_due && !fetched_linked_.insert(key).second) || is_repeated;
+  }
+  if (!is_repeated || has_failed_fetch_ || plan_.linked.size() > kBlindLoadsMax) {
+    fetch(plan_.missing, false);
+    return;
+  }
+  joint_.insert(plan_.linked.begin(), plan_.linked.end());
+  if (joint_.size() > kBlindLoadsMax) {
+    joint_ = plan_.linked;
+  }
+  fetch(joint_, true);
+}
+
+void Applier::fetch(const std::set<std::string>& keys, bool is_joint) {
   Fetch request{.format = node_.state.opening().format,
                 .leader = LeaderTerm{ballot_, work_->hard_state.term}};
   for (auto key = keys.begin(); key != keys.end() && request.wanted.size() < kRepairBatchMax;
        ++key) {
     request.wanted.push_back({.key = *key});
+    // The new transfer of a key would wait for the end of the earlier one.
+    if (const auto earlier = fetched_.find(*key);
+        earlier != fetched_.end() && earlier->second.item.value.encoding == kStagedEncoding) {
+      discard_staged(node_, *key, earlier->second.item);
+      fetched_.erase(earlier);
+    }
   }
   is_fetching_ = true;
-  fetch_items(node_, work_->leader, request, false,
+  FetchOptions options{.is_joint = is_joint};
+  options.is_cancelled = [this, id = fetch_id_](const std::string&) { return id != fetch_id_; };
+  fetch_items(node_, work_->leader, request, std::move(options),
               [this, self = share(), request, id = fetch_id_,
                covers = work_->entries.back().position.sequence](FetchReply* reply) {
                 if (id == fetch_id_) {
@@ -185,15 +221,14 @@ void Applier::on_fetch_reply(const Fetch& request, FetchReply* reply, log::Seque
   for (std::size_t i = 0; reply != nullptr && i < request.wanted.size(); ++i) {
     Fetched& fetched = reply->items[i];
     if (fetched.outcome == Fetched::Outcome::Found) {
-      FetchedKey& known = fetched_[request.wanted[i].key];
-      discard_staged(node_, request.wanted[i].key, known.item);
-      known = {std::move(fetched.item), covers};
+      fetched_[request.wanted[i].key] = {std::move(fetched.item), covers};
     } else if (fetched.outcome == Fetched::Outcome::TooLarge) {
       unrepairable_.note({request.wanted[i].key, fetched.item.version}, true);
     }
     has_failed = has_failed || (fetched.outcome != Fetched::Outcome::Found &&
                                 fetched.outcome != Fetched::Outcome::Deferred);
   }
+  has_failed_fetch_ = has_failed;
   if (has_failed) {
     fetch_retry_.on_failure(fetched_at_);
   } else {

@@ -40,7 +40,9 @@ class Applier {
   /// outcome means nothing if the store has closed. The caller holds the SideLock.
   /// Pending calls keep `owner` alive, which contains this object; `done` must not share it.
   void run(std::weak_ptr<void> owner, log::Work& work, bool is_forced, base::Callback<void()> done);
+  /// Stops the present fetch, and frees the values that have not been installed.
   void forget_fetched();
+  bool has_failed_fetch() const noexcept { return has_failed_fetch_; }
 
  private:
   using Outcome = log::Work::Outcome;
@@ -57,7 +59,8 @@ class Applier {
   void find_doubtful_keys();
   void on_inspected(const Inspection& found);
   void put_off(bool is_patient);
-  void fetch(const std::set<std::string>& keys);
+  void fetch_missing();
+  void fetch(const std::set<std::string>& keys, bool is_joint);
   void discard_fetched(const Fetch& request, const FetchReply* reply);
   void on_fetch_reply(const Fetch& request, FetchReply* reply, log::Sequence covers);
   void install(const LogApplied& marked);
@@ -99,7 +102,11 @@ class Applier {
   bool was_late_ = false;          // The store has rejected the entries for their deadline.
   std::uint64_t fetch_id_ = 0;     // A reply to another one is ignored.
   bool is_fetching_ = false;
+  bool has_failed_fetch_ = false;
   unsigned fetches_ = 0;
+  // These two last until the replica is current.
+  std::set<std::string> fetched_linked_;  // Keys that were fetched for an effect on several keys.
+  std::set<std::string> joint_;           // The keys of the last joint fetch.
   base::SteadyTime fetched_at_{};
   RetryTimer fetch_retry_;
 };

@@ -30,4 +30,7 @@ std::vector<SiteLag> own_site_lags(const NodeContext& node, const LogDirectory& 
 std::vector<SiteReport> report_sites(const NodeContext& node, const LogDirectory& directory,
                                      const RangeLogs& logs);
 
+/// Returns this node's transfers, and what keeps it from copying.
+CopyNews own_copy_news(const NodeContext& node, const RangeLogs& logs);
+
 }  // namespace kvferry::convergence

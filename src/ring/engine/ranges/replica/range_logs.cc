@@ -536,6 +536,24 @@ bool RangeLogs::leads(const LeaderTerm& term) const {
          replica->log().hard_state().term == term.term;
 }
 
+bool RangeLogs::awaits(const LeaderTerm& term, NodeId follower) const {
+  return leads(term) && find(term.ballot)->log().awaits(follower);
+}
+
+bool RangeLogs::will_apply(std::string_view key, const Version& version) const {
+  const std::uint64_t place = node_.layout().place_of(key);
+  return std::ranges::any_of(replicas_, [&](const auto& one) {
+    return one.second->places().contains(place) && one.second->will_apply(version);
+  });
+}
+
+bool RangeLogs::is_outrun() const {
+  return std::ranges::any_of(replicas_, [](const auto& one) {
+    const log::Follower* const follower = one.second->log().follower();
+    return follower != nullptr && follower->is_outrun();
+  });
+}
+
 bool RangeLogs::is_followed_by(NodeId owner, const Range& range) const {
   if (!has_logs()) {
     return true;

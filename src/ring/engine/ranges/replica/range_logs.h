@@ -71,6 +71,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool is_catching_up() const noexcept { return is_catching_up_; }
   /// Whether this node leads a range that another voter could take over.
   bool has_range_to_hand_over() const;
+  /// As in log::Follower, for any replica.
+  bool is_outrun() const;
   /// Explains why a range cannot get a leader, or is empty.
   std::string obstacle() const;
 
@@ -79,6 +81,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool are_up_to_date() const override;
   base::Millis site_lag_of(NodeId id) const override;
   bool leads(const LeaderTerm& term) const override;
+  bool awaits(const LeaderTerm& term, NodeId follower) const override;
+  bool will_apply(std::string_view key, const Version& version) const override;
   bool is_followed_by(NodeId owner, const Range& range) const override;
   Role role_of(NodeId owner, const Range& range) const override;
   bool may_install_logged(std::string_view key, RepairCause cause, bool is_recovery) override;

@@ -47,6 +47,7 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
       places_(stored.places),
       slot_(stored.slot),
       generation_(node.state.generation()),
+      started_at_(node.environment.now()),
       log_({.group = range.group,
             .self = range.group.find(node.self()).value_or(0),
             .tuning = tuning,
@@ -415,7 +416,7 @@ void RangeReplica::on_applied(log::Work& work) {
     applied_time_ = work.entries.back().time;
   }
   // The work may have asked its leader for keys after the term had ended.
-  if (work.hard_state.term != log_.hard_state().term) {
+  if (work.hard_state.term != log_.hard_state().term || log_.follower() == nullptr) {
     applier_.forget_fetched();
   }
   is_checked_ = is_checked_ || work.outcome == Ahead || work.outcome == Damaged;
@@ -542,6 +543,21 @@ void RangeReplica::forget_leader() {
   for (const log::SubmissionId& id : waitlist_.clear()) {
     send(id.coordinator, log::Answer{.number = id.number, .kind = log::Answer::Kind::Refused});
   }
+}
+
+/// A replica that has just started gets some time to find its leader. One that cannot apply its
+/// entries promises nothing, because a recovery from another source may be what it needs.
+bool RangeReplica::will_apply(const Version& version) const {
+  if (!is_running() || !version.is_logged() || log_.is_leader()) {
+    return false;
+  }
+  if (log_.follower() == nullptr) {
+    return log_.hard_state().standing != log::Standing::Current &&
+           node_.environment.now() - started_at_ < kStartingTimeMax;
+  }
+  return version.stamp.origin == origin_of(config_.ballot, log_.hard_state().term) &&
+         log_.follower()->has_yet_to_apply(version.stamp.time) && !rejected_since_ &&
+         !applier_.has_failed_fetch();
 }
 
 bool RangeReplica::takes_logged_versions() const {

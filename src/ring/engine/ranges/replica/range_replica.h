@@ -74,6 +74,8 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   const log::Position& stored_position() const noexcept { return stored_position_; }
   /// Whether repair may install versions of the log, because a later copy will check them.
   bool takes_logged_versions() const;
+  /// Whether the replica is about to apply the entry that has given this version.
+  bool will_apply(const Version& version) const;
 
  private:
   void send(NodeId to, const log::Message& message) override;
@@ -128,6 +130,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   PlaceSet places_;
   std::uint64_t slot_;
   std::uint64_t generation_;
+  base::SteadyTime started_at_;
   log::Replica log_;
   log::Position stored_position_ = log_.hard_state().position;
   Applier applier_;

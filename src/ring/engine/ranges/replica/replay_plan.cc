@@ -86,8 +86,16 @@ class ReplayPlanner {
   }
 
   void skip() {
+    const auto is_missing = [this](const EffectKey& key) {
+      return key.is_written && !contains(key);
+    };
+    const bool links = std::ranges::count(effect_.keys, true, &EffectKey::is_written) > 1 &&
+                       std::ranges::any_of(effect_.keys, is_missing);
     for (const EffectKey& key : effect_.keys) {
-      if (key.is_written && !contains(key)) {
+      if (links && key.is_written) {
+        plan_.linked.emplace(key.name);
+      }
+      if (is_missing(key)) {
         plan_.missing.emplace(key.name);
       } else if (const Version local = local_version(key); key.is_written && !local.is_logged()) {
         plan_.conflicts += local.is_zero() ? 0U : 1U;

@@ -53,8 +53,10 @@ struct ReplayPlan {
   /// For each entry, the effects that must run, with the follower's own previous versions.
   std::vector<std::string> effects{};
   std::set<std::string> missing{};  // If there are any, nothing may run until they are fetched.
-  log::Sequence discarded = 0;      // As in log::Work.
-  std::uint64_t conflicts = 0;      // Writes that an unordered write has overtaken.
+  /// The keys that an effect writes together with a missing one, including that one.
+  std::set<std::string> linked{};
+  log::Sequence discarded = 0;  // As in log::Work.
+  std::uint64_t conflicts = 0;  // Writes that an unordered write has overtaken.
 };
 
 /// A key that is not in `facts` counts as equal to the leader's. The entries are well-formed.

@@ -1,16 +1,18 @@
 -- Reads a value or its next piece. The reply has the Encoding; the next position, which is empty after the last piece, and
--- "snapshot" if the value needs one; and the content.
+-- "snapshot" if the value needs one; and the content. For a value in pieces, it goes on with the value's size if this is the
+-- first piece, the thousandths that have been read, and the memory that a new snapshot has taken.
 --
 -- `snapshot` names the copy to read instead of the key, and the empty position makes it. `budget` is 0 for the whole value.
 -- `dumps` is "all" if the receiver has the same format, and "expiring" if it has no other way to learn the expiry times of
--- fields, which are read if `has_times` is "1".
+-- fields, which are read if `has_times` is "1". No snapshot may take the server's memory above `ceiling`, unless that is empty,
+-- and a DUMP counts `dump_factor` times. The reply is then the value's size and the missing bytes.
 
-local data, versions, key, snapshot, at, budget, dumps, has_times, lifetime = unpack(ARGV)
+local data, versions, key, snapshot, at, budget, dumps, has_times, lifetime, ceiling, dump_factor = unpack(ARGV)
 local call = redis.call
 budget = tonumber(budget)
 call('SELECT', snapshot ~= '' and at ~= '' and versions or data)
-local readers = {string = {0}, list = {2, 'LRANGE'}, set = {3, 'SSCAN', 'SMEMBERS'},
-  hash = {4, 'HSCAN', 'HGETALL'}, zset = {5, 'ZRANGE'}}
+local readers = {string = {0}, list = {2, 'LLEN'}, set = {3, 'SSCAN', 'SMEMBERS'},
+  hash = {4, 'HSCAN', 'HGETALL'}, zset = {5, 'ZCARD'}}
 local kind = call('TYPE', snapshot ~= '' and at ~= '' and snapshot or key).ok
 local reader = readers[kind]
 if kind == 'none' then return {} end
@@ -25,20 +27,29 @@ if at == '' and encoding ~= 0 then
       return {1, '', payload}
     end
   elseif not reader and snapshot == '' then
-    return {1, 'snapshot', ''}
+    return {1, 'snapshot', '', call('MEMORY', 'USAGE', key, 'SAMPLES', 256), 0, 0}
   end
 end
+local size, grown = 0, 0
 if snapshot ~= '' then
   if at == '' then
+    local function used() return tonumber(call('INFO', 'memory'):match('used_memory:(%d+)')) end
+    local before, factor = used(), reader and 1 or dump_factor
+    local room = (tonumber(ceiling) or math.huge) - before
+    size = call('MEMORY', 'USAGE', key, 'SAMPLES', 256)
+    if size * factor <= room and before * factor > room then size = call('MEMORY', 'USAGE', key, 'SAMPLES', 0) end
+    if size > budget and size * factor > room then return {size, size * factor - room} end
     local payload = not reader and call('DUMP', key)
     call('SELECT', versions)
     call('DEL', snapshot)
     if payload then
       call('SET', snapshot, payload)
+      grown = call('MEMORY', 'USAGE', snapshot)
     else
       call('SELECT', data)
       call('COPY', key, snapshot, 'DB', versions)
       call('SELECT', versions)
+      grown = call('INFO', 'memory'):find('lazyfree_pending_objects:0') and used() - before or size
     end
   end
   key = snapshot
@@ -65,8 +76,8 @@ else
       words = kind == 'zset' and call('ZRANGE', key, at, last, 'WITHSCORES') or call('LRANGE', key, at, last)
       at = (budget == 0 or #words == 0) and '' or ('%d'):format(last + 1)
     end
-    local size = #content
-    for i, word in ipairs(words) do content[size + i], bytes = word, bytes + #word + 32 end
+    local length = #content
+    for i, word in ipairs(words) do content[length + i], bytes = word, bytes + #word + 32 end
     steps = steps + count
     count = math.min(4 * count, 512, math.ceil((budget - bytes) * steps / (bytes + 1)))
   until at == '' or bytes >= budget
@@ -74,11 +85,20 @@ end
 if kind == 'hash' and has_times == '1' then
   local triples, expires = {}, not is_first or at ~= ''
   for i = 1, #content, 2 do
-    local time, size = call('HPEXPIRETIME', key, 'FIELDS', 1, content[i])[1], #triples
-    triples[size + 1], triples[size + 2] = content[i], content[i + 1]
-    triples[size + 3], expires = ('%d'):format(time < -1 and 1 or time), expires or time ~= -1
+    local time, length = call('HPEXPIRETIME', key, 'FIELDS', 1, content[i])[1], #triples
+    triples[length + 1], triples[length + 2] = content[i], content[i + 1]
+    triples[length + 3], expires = ('%d'):format(time < -1 and 1 or time), expires or time ~= -1
   end
   if expires then encoding, content = 6, triples end
 end
 if snapshot ~= '' and at == '' then call('UNLINK', key) end
-return {encoding, at, content}
+if at == '' then return {encoding, at, content} end
+if is_first and size == 0 then size = call('MEMORY', 'USAGE', key, 'SAMPLES', 256) end
+local done, measure = 0, encoding < 2 and 'STRLEN' or reader[2]
+if encoding >= 2 and reader[3] then
+  -- A scan counts with the bits of its cursor in reverse order.
+  for bit = 0, 9 do done = done + math.floor(at / 2 ^ bit) % 2 / 2 ^ (bit + 1) end
+elseif redis.acl_check_cmd(measure, key) then
+  done = math.min(at / call(measure, key), 1)
+end
+return {encoding, at, content, size, done * 1000, math.max(grown, 0)}

@@ -1,5 +1,6 @@
--- Adds the elements from ARGV[12] on to the staged value `previous`, which is then called `name`. It returns 1, or 0 if that
--- has failed and nothing is left. `command` is "" to discard the value.
+-- Adds the elements from ARGV[12] on to the staged value `previous`, which is then called `name`. It returns a positive
+-- estimate of the value's size. If it has failed and nothing is left, it returns 0, or the server's error for a DUMP. `command`
+-- is "" to discard the value.
 --
 -- A full server takes only a whole value that needs no more memory than the one that it replaces. A hash has the field `mark`
 -- until it is installed, because all its own fields may expire. APPEND refuses to exceed `proto-max-bulk-len`, but a script's
@@ -48,8 +49,13 @@ local function build()
     if ARGV[i + 2] ~= '-1' then call('HPEXPIREAT', name, ARGV[i + 2], 'FIELDS', 1, ARGV[i]) end
   end
 end
-if not pcall(build) or room and call('MEMORY', 'USAGE', name, 'SAMPLES', 0) - #name > room then
+local is_built, problem = pcall(build)
+if not is_built and command == 'RESTORE' then
+  fail()
+  return type(problem) == 'table' and problem.err or problem
+end
+if not is_built or room and call('MEMORY', 'USAGE', name, 'SAMPLES', 0) - #name > room then
   return fail()
 end
 call('PEXPIRE', name, lifetime)
-return 1
+return call('MEMORY', 'USAGE', name, 'SAMPLES', 32) or 1

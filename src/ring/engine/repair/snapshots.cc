@@ -1,0 +1,47 @@
+#include "ring/engine/repair/snapshots.h"
+
+#include "ring/engine/state/node_context.h"
+
+namespace kvferry::convergence {
+
+void Snapshots::on_piece(NodeId receiver, const std::string& key, std::string_view cursor,
+                         const std::string& next) {
+  const std::size_t read = std::erase_if(open_, [&](const Snapshot& one) {
+    return one.receiver == receiver && one.key == key && one.cursor == cursor;
+  });
+  if (read == 0 && cursor != kSnapshotCursor) {
+    return;
+  }
+  if (!next.empty()) {
+    open_.push_back({.receiver = receiver, .key = key, .cursor = next});
+  }
+  for (Snapshot& one : open_) {
+    one.asked_at = one.receiver == receiver ? node_.environment.now() : one.asked_at;
+  }
+}
+
+template <typename Predicate>
+void Snapshots::release_if(Predicate is_unused) {
+  std::erase_if(open_, [&](const Snapshot& one) {
+    const bool is_released = is_unused(one);
+    if (is_released) {
+      node_.store.release_snapshot(one.key, one.cursor);
+    }
+    return is_released;
+  });
+}
+
+void Snapshots::release(NodeId receiver, std::optional<std::string_view> key) {
+  release_if([&](const Snapshot& one) {
+    return one.receiver == receiver && key.value_or(one.key) == one.key;
+  });
+}
+
+void Snapshots::tick() {
+  release_if([this](const Snapshot& one) {
+    return !node_.peers.is_up(one.receiver) ||
+           node_.environment.now() - one.asked_at > node_.settings.repair_timeout;
+  });
+}
+
+}  // namespace kvferry::convergence

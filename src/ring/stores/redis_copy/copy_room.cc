@@ -1,0 +1,131 @@
+#include "ring/stores/redis_copy/copy_room.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+#include <vector>
+
+#include "core/base/control_groups.h"
+#include "core/base/size_text.h"
+#include "core/protocol/resp/request_writer.h"
+#include "ring/model/report.h"
+#include "ring/stores/redis/redis_info.h"
+#include "ring/stores/redis/redis_scripts.h"
+#include "ring/stores/redis_identity/pipeline.h"
+#include "ring/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// A host keeps this much free, and a share of the server's size for a rewrite of its files.
+constexpr std::uint64_t kHostMarginBytes = std::uint64_t{64} << 20;
+constexpr std::uint64_t kHostMarginShare = 8;
+/// A server that is not managed keeps this share of its limit for the writes during a copy.
+constexpr std::uint64_t kLimitMarginShare = 32;
+/// While a script makes or restores a DUMP, Lua, the command and the append-only file each hold
+/// copies of it. They end with the script, so `maxmemory` does not notice them, but the host does.
+constexpr std::uint64_t kDumpCopiesMax = 8;
+
+}  // namespace
+
+void CopyRoom::measure(std::string_view info, StoreFigures& figures) {
+  const TemporaryKeys& temporary = link_.temporary_keys;
+  const std::uint64_t limit = temporary.configured_limit();
+  const bool is_managed = link_.context.options.is_managed;
+  used_bytes_ = info_number(info, "used_memory");
+  room_bytes_.reset();
+  if (is_managed) {
+    if (const auto spare = base::find_spare_memory(base::kernel_files())) {
+      room_bytes_ =
+          static_cast<std::int64_t>(*spare - kHostMarginBytes - (used_bytes_ / kHostMarginShare));
+    }
+  } else if (limit != 0 && !evicts_by(info)) {
+    room_bytes_ = static_cast<std::int64_t>(limit - (limit / kLimitMarginShare) - used_bytes_);
+  }
+  figures.limit_bytes = limit;
+  figures.bytes = used_bytes_ - std::min(used_bytes_, is_managed ? temporary.bytes() : 0);
+  is_tight_ = missing_for(static_cast<std::int64_t>(used_bytes_ * dump_factor())) != 0;
+  // The memory of a running copy will be free for the next one.
+  figures.copy_shortage_bytes =
+      largest_.bytes <= kPieceBytes
+          ? 0
+          : missing_for(static_cast<std::int64_t>(largest_.copy_bytes - temporary.bytes()));
+  if (figures.copy_shortage_bytes != 0) {
+    figures.copy_shortage =
+        shortage_text(largest_.name, largest_.bytes, figures.copy_shortage_bytes);
+  }
+}
+
+void CopyRoom::review_largest() {
+  std::vector<std::string> names;
+  for (std::string& name : written_) {
+    if (!name.empty() && !is_reviewing_) {
+      names.push_back(name);
+      name.clear();
+    }
+  }
+  if (largest_.bytes > kPieceBytes) {
+    names.push_back(largest_.name);
+  }
+  std::erase_if(names, [this](const auto& name) { return !link_.can_hold(database_of(name)); });
+  if (names.empty() || std::exchange(is_reviewing_, true)) {
+    return;
+  }
+  std::string command;
+  append_array_header(command, 4 + (2 * names.size()));
+  for (const std::string_view word : {std::string_view("EVAL"), kLargestScript, {"0"}}) {
+    append_bulk(command, word);
+  }
+  append_bulk(command, Decimal(dump_factor()).text());
+  for (const std::string& name : names) {
+    append_bulk(command, Decimal(link_.server_database(database_of(name))).text());
+    append_bulk(command, plain_key_of(name));
+  }
+  Pipeline ask;
+  const auto reply = ask.add_encoded(command, Pipeline::OnError::PassOn);
+  ask.run(link_, [this, reply, asked = std::move(names)](const Pipeline::Answers& answers) {
+    is_reviewing_ = false;
+    if (std::vector<std::string_view> parts;
+        answers && resp::split_array(answers[reply], parts) && parts.size() == 3) {
+      largest_ = {asked[count_in(parts[0]) % asked.size()], count_in(parts[1]), count_in(parts[2])};
+    }
+  });
+}
+
+std::uint64_t CopyRoom::missing_for(std::int64_t bytes) const {
+  return room_bytes_ && bytes > *room_bytes_ ? static_cast<std::uint64_t>(bytes - *room_bytes_) : 0;
+}
+
+std::string CopyRoom::ceiling() const {
+  return room_bytes_ ? std::to_string(static_cast<std::int64_t>(used_bytes_) + *room_bytes_) : "";
+}
+
+std::uint64_t CopyRoom::dump_factor() const {
+  return link_.context.options.is_managed ? kDumpCopiesMax : 1;
+}
+
+/// A value that replaces none is no second copy, because it becomes the key itself.
+std::string CopyRoom::staging_refusal(const std::string& key, const Arrival& value) const {
+  if (link_.is_full && !value.replaces) {
+    return fmt::format("has no room for the key {} ({}); raise the maxmemory of its server",
+                       shown_key(key), base::size_text(value.value_bytes));
+  }
+  const bool is_dump = static_cast<Encoding>(value.encoding) == Encoding::Dump;
+  const std::uint64_t copies = is_dump ? dump_factor() : 1;
+  const std::uint64_t missing =
+      value.replaces || copies > 1
+          ? missing_for(static_cast<std::int64_t>(value.value_bytes * copies))
+          : 0;
+  return missing == 0 ? "" : shortage_text(key, value.value_bytes, missing);
+}
+
+std::string CopyRoom::shortage_text(std::string_view key, std::uint64_t value_bytes,
+                                    std::uint64_t missing_bytes) const {
+  return fmt::format(
+      "lacks {} of memory for a second copy of the key {} ({}); {}, or shrink the key",
+      base::size_text(missing_bytes), shown_key(key), base::size_text(value_bytes),
+      link_.context.options.is_managed ? "give each node's host or container more memory"
+                                       : "raise maxmemory on each node's server");
+}
+
+}  // namespace kvferry::convergence
