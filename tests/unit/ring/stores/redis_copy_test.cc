@@ -2,6 +2,7 @@
 #include "ring/stores/redis_copy/redis_copy.h"
 
 #include "ring/model/batch.h"
+#include "ring/stores/redis/redis_info.h"
 #include "ring/stores/values.h"
 #include "tests/unit/ring/stores/store_rig.h"
 
@@ -11,14 +12,18 @@ namespace {
 using rig::StoreRig;
 using rig::version;
 using rig::words;
+using testing::HasSubstr;
+constexpr std::uint64_t kMegabyte = 1'000'000;
 constexpr StoreOutcome kDone = StoreOutcome::Done;
 constexpr StoreOutcome kRejected = StoreOutcome::Rejected;
 
 class RedisEffectsOfCopies : public rig::StoreTest {
  protected:
-  void start() {
-    source_.emplace(rig::kRedis).start();
-    target_.emplace(rig::kRedis).start();
+  void start(bool is_managed = false) {
+    for (std::optional<StoreRig>* const node : {&source_, &target_}) {
+      node->emplace(rig::kRedis).options.is_managed = is_managed;
+      (*node)->start();
+    }
   }
   /// Runs the command 3,000 times with the key, and `n` and 1,000 bytes as `item`.
   void fill(const std::string& arguments) {
@@ -28,10 +33,9 @@ class RedisEffectsOfCopies : public rig::StoreTest {
     ASSERT_EQ(source_->servers[0]->ask(words({"EVAL", script, "0"})), "$-1\r\n");
     source_->update("k", version(1), {words({"PEXPIREAT", "k", "4000000000000"})});
   }
-  Loaded load(const std::string& cursor) {
+  Loaded load(std::string_view cursor, bool is_urgent = false) {
     return source_->run<Loaded>([&](auto done) {
-      source_->store->load("k", {.format = target_->opening.format, .cursor = cursor},
-                           std::move(done));
+      source_->store->load("k", {target_->opening.format, cursor, is_urgent}, std::move(done));
     });
   }
   StoreOutcome stage(std::uint32_t index, Piece::Kind kind, const Value& value) {
@@ -41,9 +45,14 @@ class RedisEffectsOfCopies : public rig::StoreTest {
   /// Continues the copy that `piece` begins, and returns the number of pieces.
   std::uint32_t copy(Loaded piece) {
     const Item item{piece.item.version, piece.item.expiry, staged_value(7)};
+    std::uint16_t per_mille = 0;
     for (std::uint32_t index = 0;; ++index, piece = load(piece.cursor)) {
       EXPECT_EQ(piece.item.version, item.version);
       EXPECT_LT(piece.item.value.bytes.size(), 2 * kPieceBytes);
+      if (!piece.cursor.empty()) {
+        EXPECT_GT(piece.facts.per_mille, per_mille);
+        per_mille = piece.facts.per_mille;
+      }
       EXPECT_EQ(stage(index, piece.cursor.empty() ? Piece::Kind::Last : Piece::Kind::More,
                       piece.item.value),
                 kDone);
@@ -56,7 +65,24 @@ class RedisEffectsOfCopies : public rig::StoreTest {
   }
   static std::string leftovers_of(StoreRig& node) {
     return node.servers[0]->ask(words(
-        {"EVAL", "redis.call('SELECT', 15) return redis.call('KEYS', 'kvf:s[nt]a[pg]*')", "0"}));
+        {"EVAL", "redis.call('SELECT', 15) return redis.call('KEYS', 'kvf:[ls][int][am][gip]*')",
+         "0"}));
+  }
+  static std::uint64_t figure_of(StoreRig& node, std::string_view name) {
+    return info_number(node.servers[0]->ask("INFO memory\r\n"), name);
+  }
+  /// Leaves the server that much room, and returns its limit once the store has seen that.
+  static std::uint64_t limit(StoreRig& node, std::uint64_t room_bytes) {
+    const std::uint64_t bytes = figure_of(node, "used_memory") + room_bytes;
+    node.servers[0]->ask(words({"CONFIG", "SET", "maxmemory", std::to_string(bytes)}));
+    EXPECT_TRUE(node.run_until([&] { return node.figures.limit_bytes == bytes; }));
+    return bytes;
+  }
+  /// The rig's loop also wakes for the store's check once a second.
+  static void await_cleanup(StoreRig& node, std::uint64_t limit_bytes) {
+    EXPECT_TRUE(node.run_until([&] {
+      return figure_of(node, "maxmemory") == limit_bytes && leftovers_of(node) == "*0\r\n";
+    }));
   }
 
   std::optional<StoreRig> source_;
@@ -77,11 +103,12 @@ TEST_P(RedisEffectsOfCopies, EachTypeArrivesWholeWithOrWithoutASnapshot) {
       const KeyState expected = source_->state_of("k");
       Loaded first = load("");
       if (is_written || first.cursor == kSnapshotCursor) {
-        first = load(std::string(kSnapshotCursor));
+        first = load(kSnapshotCursor);
       }
       if (is_written) {
         source_->overwrite({"k"}, version(2), words({"SET", "k", "other"}));
       }
+      EXPECT_NEAR(static_cast<double>(first.facts.value_bytes), 3.5e6, 1.5e6);
       EXPECT_GT(copy(std::move(first)), 2U);
       EXPECT_EQ(encode(target_->state_of("k")), encode(expected));
       EXPECT_EQ(leftovers_of(*source_) + leftovers_of(*target_), "*0\r\n*0\r\n");
@@ -89,6 +116,84 @@ TEST_P(RedisEffectsOfCopies, EachTypeArrivesWholeWithOrWithoutASnapshot) {
       target_->erase("k");
     }
   }
+}
+
+TEST_P(RedisEffectsOfCopies, AManagedServersClientsKeepTheirRoomDuringACopy) {
+  start(true);
+  fill("'ZADD', 'k', n, item");
+  const std::uint64_t source_limit = limit(*source_, 2 * kMegabyte);
+  const std::uint64_t target_limit = limit(*target_, 2 * kMegabyte);
+  Loaded first = load(kSnapshotCursor);
+  source_->inspect({"k"}, Detail::VersionOnly);  // The exact limit is sent after the snapshot.
+  const std::uint64_t raised = figure_of(*source_, "maxmemory");
+  EXPECT_NEAR(static_cast<double>(raised - source_limit), 3.7e6, 0.6e6);
+  EXPECT_GT(raised, figure_of(*source_, "used_memory"));
+
+  copy(std::move(first));
+  await_cleanup(*source_, source_limit);
+  await_cleanup(*target_, target_limit);
+  EXPECT_EQ(source_->figures.limit_bytes, source_limit);
+}
+
+TEST_P(RedisEffectsOfCopies, AReleaseAndAnOpeningLeaveNoKeyAndNoRaisedLimit) {
+  start(true);
+  fill("'RPUSH', 'k', item");
+  const std::uint64_t configured = limit(*source_, kMegabyte);
+  source_->store->release_snapshot("k", load(kSnapshotCursor).cursor);
+  await_cleanup(*source_, configured);
+
+  load(kSnapshotCursor);
+  ASSERT_GT(figure_of(*source_, "maxmemory"), configured);
+  source_->start();
+  EXPECT_EQ(source_->figures.limit_bytes, configured);
+  await_cleanup(*source_, configured);
+
+  stage(0, Piece::Kind::More, {.bytes = "a"});
+  target_->start();
+  await_cleanup(*target_, 0);
+}
+
+TEST_P(RedisEffectsOfCopies, ALimitThatAnOperatorSetsDuringACopyStays) {
+  start(true);
+  fill("'RPUSH', 'k', item");
+  limit(*source_, kMegabyte);
+  const Loaded first = load(kSnapshotCursor);
+  source_->inspect({"k"}, Detail::VersionOnly);
+  source_->servers[0]->ask("CONFIG SET maxmemory 50000000\r\n");
+  source_->store->release_snapshot("k", first.cursor);
+  await_cleanup(*source_, 50 * kMegabyte);
+}
+
+TEST_P(RedisEffectsOfCopies, AnotherServerRefusesASecondCopyUnlessItHasRoomOrCommitsWait) {
+  start();
+  fill("'RPUSH', 'k', item");
+  limit(*source_, 5 * kMegabyte);
+  const Loaded allowed = load(kSnapshotCursor);
+  EXPECT_EQ(allowed.outcome, kDone);
+  EXPECT_EQ(source_->store->staging_refusal("k", {0, allowed.facts.value_bytes, true}), "");
+  source_->store->release_snapshot("k", allowed.cursor);
+  await_cleanup(*source_, source_->figures.limit_bytes);
+
+  const std::uint64_t configured = limit(*source_, 2 * kMegabyte);
+  const Loaded refused = load(kSnapshotCursor);
+  EXPECT_EQ(refused.outcome, kRejected);
+  EXPECT_THAT(refused.facts.refusal, HasSubstr("MiB of memory for a second copy of the key 'k'"));
+  EXPECT_EQ(leftovers_of(*source_), "*0\r\n");
+  EXPECT_THAT(source_->store->staging_refusal("k", {0, 3 * kMegabyte, true}),
+              HasSubstr("raise maxmemory"));
+  EXPECT_EQ(source_->store->staging_refusal("new", {0, 3 * kMegabyte, false}), "");
+  EXPECT_EQ(load("").outcome, kDone);
+  EXPECT_EQ(load(kSnapshotCursor, true).outcome, kDone);
+  EXPECT_EQ(figure_of(*source_, "maxmemory"), configured);
+}
+
+TEST_P(RedisEffectsOfCopies, TheServersErrorExplainsARejectedDump) {
+  start();
+  const Value dump{.encoding = static_cast<std::uint8_t>(Encoding::Dump),
+                   .bytes = "of a later release"};
+  EXPECT_EQ(target_->install("k", {version(1), kPersistent, dump}), kRejected);
+  EXPECT_THAT(target_->store->rejection_of("k"), HasSubstr("DUMP payload version or checksum"));
+  EXPECT_EQ(target_->store->rejection_of("other"), "");
 }
 
 TEST_P(RedisEffectsOfCopies, FieldsKeepTheirExpiryTimes) {

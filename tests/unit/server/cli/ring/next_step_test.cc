@@ -41,6 +41,14 @@ TEST(NextStep, SaysWaitOnlyIfTheObstacleEndsByItself) {
   EXPECT_THAT(next_step_text(report, "host:1"), EndsWith(":\n  kvferry ring status host:1\n"));
 }
 
+TEST(NextStep, AdvisesMakingRoomOnlyIfTheCauseOfARejectedKeyIsUnknown) {
+  Report report = serving_ring();
+  report.unrepairable_keys = 1;
+  EXPECT_THAT(next_step_text(report, "host:1"), StartsWith("next: make room"));
+  report.blocked_by = report.copy_obstacle = "give all nodes the same product";
+  EXPECT_THAT(next_step_text(report, "host:1"), StartsWith("next: do what the line 'blocked:'"));
+}
+
 TEST(NextStep, GivesTheSeedOfAProposedNode) {
   EXPECT_THAT(next_step_text(with_notice(Notice::Kind::Proposed, "dc1/c/7"), "host:1"),
               EndsWith("\n  kvferry ring add host:1 10.0.4.2:8101:c:dc1:7\n"));

@@ -114,6 +114,17 @@ TEST(RingStatus, NamesStoresThatRefuseWritesOrEvict) {
   EXPECT_THAT(status_text(report), testing::HasSubstr("the store of dc1/b/0 refuses writes"));
 }
 
+TEST(RingStatus, ShowsEachLongCopyAndWarnsOfAShortageWithoutFailing) {
+  Report report = healthy_report();
+  report.store.copy_shortage = "lacks 1.0 MiB";
+  report.transfers = {{"dc1/b/0", "dc1/a/0", convergence::shown_key("jobs\n"), 3 << 20, 425}};
+  EXPECT_TRUE(is_healthy(report));
+  EXPECT_THAT(
+      status_text(report),
+      testing::HasSubstr("copy: dc1/b/0 has 42 % of the key 'jobs\\x0a' (3.0 MiB) from dc1/a/0\n"));
+  EXPECT_THAT(status_text(report), testing::HasSubstr("because this node lacks 1.0 MiB\n"));
+}
+
 TEST(RingStatus, ShowsNoRecoveryBeforeItCanBegin) {
   Report report = ring::make_report_sample();
   report.condition = Condition::Waiting;

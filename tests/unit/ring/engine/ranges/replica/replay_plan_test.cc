@@ -52,6 +52,17 @@ TEST(ReplayPlan, APartlyContainedEffectFetchesItsOtherKeys) {
             "skip, fetch b");
 }
 
+TEST(ReplayPlan, LinksTheKeysOfAnEffectOnlyIfItWritesSeveralAndOneIsMissing) {
+  const log::Entry entry{.position = {kRules.term, 5},
+                         .time = kNow,
+                         .effects = effect_on("ab") + effect_on("c") + effect_on("de")};
+  const KeyFacts ahead{logged(kNow)};
+  const ReplayPlan plan = plan_replay(
+      {&entry, 1}, {{"a", ahead}, {"b", {}}, {"c", {}}, {"d", ahead}, {"e", ahead}}, kRules, {});
+  EXPECT_EQ(plan.missing, (std::set<std::string>{"b", "c"}));
+  EXPECT_EQ(plan.linked, (std::set<std::string>{"a", "b"}));
+}
+
 TEST(ReplayPlan, AnEffectThatCannotBeRepeatedIsFetchedOnce) {
   EXPECT_EQ(decision(effect_on("a", Kind::Update, kRules.soon), {}), "run");
   EXPECT_EQ(decision(effect_on("a", Kind::Update, kRules.soon - 1), {}), "skip, fetch a");
