@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <optional>
 
 #include "ring/log/context.h"
@@ -37,8 +38,11 @@ struct FollowerProgress {
   std::optional<base::SteadyTime> fit_since{};
 
   bool can_continue(const Tail& tail) const { return wants_entries && sent >= tail.oldest(); }
+  /// Entries that the tail has dropped fill any window. Otherwise it would slide with the tail, and
+  /// a follower that applies nothing would collect entries without a limit.
   std::size_t bytes_under_way(const Tail& tail) const {
-    return tail.bytes_after(stored) - tail.bytes_after(sent);
+    return stored < tail.base().sequence ? std::numeric_limits<std::size_t>::max()
+                                         : tail.bytes_after(stored) - tail.bytes_after(sent);
   }
   /// Entries that no reply waits for are held back briefly, so that they share a message. That ends
   /// before the tail drops them, or the follower would have to copy.
