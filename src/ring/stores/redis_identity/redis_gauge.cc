@@ -52,9 +52,10 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
 }
 
 void RedisGauge::ask_for_fsync(std::string_view info) {
-  // A server that has just turned its append-only file on has none until a rewrite has ended.
+  // A server that has just turned its append-only file on has none until a rewrite has ended. A
+  // managed server has always had one, and may begin a rewrite right after loading it.
   const bool is_first_rewrite =
-      !syncs_writes_ &&
+      !syncs_writes_ && !link_.context.options.is_managed &&
       info_number(info, "aof_rewrite_in_progress") + info_number(info, "aof_rewrite_scheduled") !=
           0;
   if (forbids_config_ || info_number(info, "aof_enabled") == 0 || is_first_rewrite) {
