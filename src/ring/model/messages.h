@@ -299,7 +299,7 @@ struct Fetched {
   static auto fields(auto& self) { return std::tie(self.outcome, self.is_complete, self.item); }
 };
 
-/// What a source adds for a receiver of protocol 7, if some value of the reply travels in pieces.
+/// What a source adds on request, if some value of the reply travels in pieces.
 struct TransferTerms {
   bool is_urgent = false;           // Commits wait for the receiver, which must not refuse a value.
   std::vector<PieceFacts> facts{};  // One for each item. An item with a refusal is Unavailable.
@@ -344,9 +344,10 @@ struct Fetch {
   /// As in LoadTerms, and only in protocol 3. It needs a `leader`, whose ballot may then be zero.
   /// A cursor that is not empty has one key. In protocol 7, kSnapshotCursor may have a few.
   std::optional<std::string> cursor{};
+  std::optional<bool> takes_terms{};  // It asks for FetchReply::terms, and needs protocol 7.
 
   static auto fields(auto& self) {
-    return std::tie(self.format, self.wanted, self.leader, self.cursor);
+    return std::tie(self.format, self.wanted, self.leader, self.cursor, self.takes_terms);
   }
 };
 

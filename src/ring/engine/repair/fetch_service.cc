@@ -104,7 +104,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   void take(std::size_t index, Loaded&& loaded) {
     const std::string& key = request_.wanted[index].key;
     const bool is_piece = !request_.cursor.value_or("").empty();
-    if ((is_piece || !loaded.cursor.empty()) && node_.peers.offers_protocol_7(sender_)) {
+    if ((is_piece || !loaded.cursor.empty()) && request_.takes_terms) {
       if (!reply_.terms) {
         reply_.terms = {is_urgent(), std::vector<PieceFacts>(reply_.items.size())};
       }

@@ -263,7 +263,7 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
 
   /// A source of an earlier release lets the snapshot expire.
   void release_snapshot() {
-    if ((has_snapshot_ || is_joint_) && node_.peers.offers_protocol_7(source_)) {
+    if ((has_snapshot_ || is_joint_) && request_.takes_terms) {
       const Fetch release{.wanted = {{.key = key()}},
                           .leader = LeaderTerm{},
                           .cursor = std::string(kReleaseCursor)};
@@ -306,9 +306,12 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
 void fetch_items(NodeContext& node, NodeId source, Fetch request, FetchOptions options,
                  Respond<FetchReply> done) {
   if (node.state.opening().takes_pieces && node.members.is_of_this_release(source)) {
+    if (node.peers.offers_protocol_7(source)) {
+      request.takes_terms = true;
+    }
     // A snapshot would be wasted on a receiver that then refuses the value.
-    const bool is_joint = options.is_joint && node.peers.offers_protocol_7(source) &&
-                          node.transfers.obstacle().empty();
+    const bool is_joint =
+        options.is_joint && request.takes_terms && node.transfers.obstacle().empty();
     request.leader = request.leader.value_or(LeaderTerm{});
     request.cursor = is_joint ? kSnapshotCursor : "";
   }
