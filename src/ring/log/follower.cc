@@ -243,6 +243,7 @@ void Follower::on_stored(Work& work) {
     leave_log();
     return;
   }
+  KVF_CHECK(work.outcome != Work::Outcome::Ahead || !work.must_stay_current);
   // Keys that are ahead of the position, or that have missed an entry, make the data a mixture, as
   // after a copy.
   if (work.outcome == Work::Outcome::Ahead ||
@@ -337,6 +338,19 @@ bool Follower::commits_by_storing() const {
          (context_.group.majority() <= 2 || !context_.group.is_voter(context_.self));
 }
 
+/// A copying voter cannot succeed the leader. One that has every committed entry therefore keeps
+/// waiting for the entries that its fetched keys contain. Another voter has to get past it before
+/// it may give up, so the foremost one never does.
+bool Follower::must_stay_current() const {
+  if (!is_in_step() || !heartbeat_ || !heartbeat_->provenance ||
+      !context_.group.is_voter(context_.self)) {
+    return false;
+  }
+  const Span& committed = heartbeat_->provenance->committed;
+  return (committed.name.ballot != context_.ballot || committed.last <= applied()) &&
+         context_.outbox.pauses_for_fetches(context_.group.members[leader_].id);
+}
+
 void Follower::step() {
   Journal& journal = context_.journal;
   if (heartbeat_) {
@@ -361,6 +375,7 @@ void Follower::step() {
     journal.work().commits =
         commits_by_storing() ? TermName{context_.ballot, context_.hard_state().term} : TermName{};
     journal.work().commits_until = commit_limit();
+    journal.work().must_stay_current = must_stay_current();
     KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
               !context_.tuning.has(Safeguard::CommitAfterSync));
     journal.begin(context_.now);

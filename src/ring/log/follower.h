@@ -70,6 +70,7 @@ class Follower {
   bool is_next(const Position& position) const;
   bool has_same_entries(const Heartbeat& heartbeat) const;
   bool commits_by_storing() const;
+  bool must_stay_current() const;
   void leave_log();
   void on_entries_freed();
   void join(const Heartbeat& heartbeat);

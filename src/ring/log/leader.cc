@@ -153,6 +153,25 @@ void Leader::queue_end_of_flush() {
   }
 }
 
+bool Leader::on_fetch(MemberIndex from) {
+  const bool is_awaited = tracker_.is_awaited(from, committed());
+  fetched_until_ = is_awaited ? assigned_ : fetched_until_;
+  return is_awaited;
+}
+
+/// A follower that has fetched a key must also apply the entries that the key contains, and those
+/// may need further fetches. Under load it would never finish, so the leader pauses until it has.
+/// Without a fetch, a slow commit causes no pause, because distant voters need many open entries.
+bool Leader::waits_for_fetch() const {
+  if (fetched_until_ == 0) [[likely]] {
+    return false;
+  }
+  const Tail& tail = context_.journal.tail();
+  const Sequence oldest = std::max(committed(), tail.base().sequence) + 1;
+  return oldest <= std::min(fetched_until_, tail.last().sequence) &&
+         context_.now - tail.appended_at(oldest) > context_.tuning.heartbeat_interval;
+}
+
 void Leader::execute_queued() {
   Journal& journal = context_.journal;
   const Tuning& tuning = context_.tuning;
@@ -164,11 +183,12 @@ void Leader::execute_queued() {
   // may run then, because the followers need it to join.
   // Nor does any request follow a flush entry. Some node may have entered its epoch already, which
   // would erase a write and make a read stale.
-  const bool is_held = !tracker_.can_commit() || is_flushing();
+  const bool is_held = !tracker_.can_commit() || is_flushing() || waits_for_fetch();
   if ((is_held && queued_.front().id != SubmissionId{}) || !admit_next()) {
     return;
   }
   journal.work().committed = committed();
+  journal.work().distant_lag = tracker_.distant_lag();
   if (journal.tail().bytes_after(std::max(journal.work().committed, first_)) >
       tuning.window_bytes_max) {
     return;  // The uncommitted entries fill the window.

@@ -41,7 +41,8 @@ class Leader {
 
   LeaderNews news() const;
   const ProgressTracker& tracker() const noexcept { return tracker_; }
-  Sequence committed() const;
+  /// As in Replica.
+  bool on_fetch(MemberIndex from);
   bool is_busy() const;
   /// Whether its store has the term's first entry, which the followers need in order to join.
   bool has_begun() const { return context_.hard_state().position.sequence >= first_; }
@@ -96,7 +97,9 @@ class Leader {
   /// Answers the flushes at the head of the queue that come too late, and returns whether the
   /// submission after them may run.
   bool admit_next();
+  bool waits_for_fetch() const;
   void execute_queued();
+  Sequence committed() const;
   bool is_stored(const Waiter& waiter) const;
   bool is_at_home(const Waiter& waiter) const;
   bool awaits_home(const Waiter& waiter) const;
@@ -116,7 +119,9 @@ class Leader {
   base::SteadyTime elected_at_;
   Sequence first_;         // The empty entry.
   Sequence assigned_ = 0;  // The last entry that the store has been given.
-  Round work_round_{};     // For the reads that the store is running.
+  /// The keys that an awaited follower has fetched may contain the entries up to this one.
+  Sequence fetched_until_ = 0;
+  Round work_round_{};  // For the reads that the store is running.
   std::deque<Submission> queued_;
   std::size_t lone_retries_ = 0;  // The submissions of this term that have had a work of their own.
   std::vector<Waiter> waiters_;

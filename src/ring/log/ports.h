@@ -25,6 +25,8 @@ class Outbox {
   /// Whether a message that needs protocol 4 would reach `to` now.
   virtual bool carries_protocol_4(NodeId /*to*/) const { return false; }
   virtual bool carries_protocol_6(NodeId /*to*/) const { return false; }
+  /// Whether that node, as a leader, pauses for a follower's fetches. It does from protocol 7 on.
+  virtual bool pauses_for_fetches(NodeId /*leader*/) const { return false; }
   virtual bool is_in_own_datacenter(NodeId /*node*/) const { return false; }
   /// Sends one copy to `relay`, which passes it on to `receivers`, and may be one of them. Those
   /// that it cannot reach get their own copies.
@@ -70,7 +72,10 @@ struct Work {
   TermName commits{};
   Sequence commits_until = kCounterMax;  // That holds only for the entries up to this one.
   Sequence committed = 0;                // With jobs: no read has to wait for this entry.
-  bool is_in_tail = false;               // The jobs' entries have been added during the fsync.
+  /// With jobs: the age of the oldest entry that a live replica of another datacenter lacks.
+  base::Millis distant_lag{0};
+  bool must_stay_current = false;  // With entries: the outcome Ahead must be Later instead.
+  bool is_in_tail = false;         // The jobs' entries have been added during the fsync.
 
   Outcome outcome = Outcome::Done;
   std::uint64_t ahead_time = 0;  // No key that was fetched for the entries contains a later one.

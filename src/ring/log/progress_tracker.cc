@@ -262,16 +262,29 @@ Sequence ProgressTracker::stable() const {
   return lowest;
 }
 
+bool ProgressTracker::is_live(MemberIndex index) const {
+  return index != context_.self && followers_[index].can_continue(context_.journal.tail()) &&
+         context_.now - followers_[index].heard_at <= context_.tuning.kept_silence_max;
+}
+
 Sequence ProgressTracker::stored_by_live() const {
   Sequence lowest = synced();
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
-    const FollowerProgress& follower = followers_[index];
-    if (index != context_.self && follower.can_continue(context_.journal.tail()) &&
-        context_.now - follower.heard_at <= context_.tuning.kept_silence_max) {
-      lowest = std::min(lowest, follower.stored);
-    }
+    lowest = is_live(index) ? std::min(lowest, followers_[index].stored) : lowest;
   }
   return lowest;
+}
+
+base::Millis ProgressTracker::distant_lag() const {
+  const Tail& tail = context_.journal.tail();
+  base::SteadyTime oldest = context_.now;
+  for (MemberIndex index = 0; !sites_.empty() && index < followers_.size(); ++index) {
+    const Sequence lacked = std::max(followers_[index].stored, tail.base().sequence) + 1;
+    if (!context_.group.is_voter(index) && is_live(index) && lacked <= tail.last().sequence) {
+      oldest = std::min(oldest, tail.appended_at(lacked));
+    }
+  }
+  return std::chrono::floor<base::Millis>(context_.now - oldest);
 }
 
 bool ProgressTracker::is_awaited(MemberIndex index, Sequence committed) const {

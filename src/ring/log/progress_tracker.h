@@ -43,8 +43,10 @@ class ProgressTracker {
   Sequence confirmed() const;
   /// Returns the last entry that all members have stored.
   Sequence stable() const;
-  /// The same for the followers that the tail can continue, and that have answered lately.
+  /// The same for the live followers.
   Sequence stored_by_live() const;
+  /// As in Work.
+  base::Millis distant_lag() const;
   /// Whether no entry after `committed` can be committed until this follower has applied more.
   bool is_awaited(MemberIndex index, Sequence committed) const;
   /// Whether a majority of the datacenter has the effects of this entry.
@@ -60,6 +62,8 @@ class ProgressTracker {
  private:
   /// The last entry that the leader's own store has on its disk.
   Sequence synced() const noexcept { return context_.hard_state().position.sequence; }
+  /// Whether the tail can continue that follower, and it has answered lately.
+  bool is_live(MemberIndex index) const;
   Sequence last_for_voter(MemberIndex index) const;
   bool is_sync_news_due(const FollowerProgress& follower);
   void add_synced(MemberIndex index, Append& append);

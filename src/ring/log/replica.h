@@ -54,6 +54,12 @@ class Replica {
       follower_->on_fetched();
     }
   }
+  /// A follower is fetching keys from this node. Returns whether this replica leads, and its
+  /// commits wait until that follower has applied more entries.
+  bool on_fetch(NodeId follower) {
+    const std::optional<MemberIndex> index = context_.group.find(follower);
+    return leader_ && index && leader_->on_fetch(*index);
+  }
   /// The node's process has ended, as a refused connection shows.
   void on_node_down(NodeId node, base::SteadyTime now);
   void step(base::SteadyTime now);
@@ -97,11 +103,6 @@ class Replica {
   bool expects_handover() const { return follower_ && follower_->expects_handover(); }
   /// Returns null unless the replica follows a leader.
   const Follower* follower() const noexcept { return follower_ ? &*follower_ : nullptr; }
-  /// Whether it leads, and its commits wait until that follower has applied more entries.
-  bool awaits(NodeId follower) const {
-    const std::optional<MemberIndex> index = context_.group.find(follower);
-    return leader_ && index && leader_->tracker().is_awaited(*index, leader_->committed());
-  }
   /// Whether it leads, and has committed the log's flush entry and answered all writes.
   bool has_decided_flush() const { return leader_ && leader_->has_decided_flush(); }
   bool is_leader() const noexcept { return leader_.has_value(); }

@@ -110,12 +110,15 @@ struct StatusPlans {
   }
 };
 
-/// The copies of large values on one node. It needs protocol 7.
+/// What the peers need to know about the copies of values on one node. It needs protocol 7.
 struct CopyNews {
   std::vector<TransferReport> transfers{};
-  std::string obstacle{};  // As in Report::copy_obstacle.
+  std::string obstacle{};      // As in Report::copy_obstacle.
+  std::string store_format{};  // As in StoreOpening.
 
-  static auto fields(auto& self) { return std::tie(self.transfers, self.obstacle); }
+  static auto fields(auto& self) {
+    return std::tie(self.transfers, self.obstacle, self.store_format);
+  }
 };
 
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.

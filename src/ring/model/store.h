@@ -262,8 +262,8 @@ class SyncListener {
   ~SyncListener() = default;
 };
 
-/// See LogWork::has_distant_followers.
-inline constexpr base::Millis kRestatedLifeMax{60'000};
+/// See LogWork::restated_life. The time covers a follower's widest margin, and the way to it.
+inline constexpr base::Millis kRestatedLifeMin{2'500};
 inline constexpr std::size_t kRestatedBytesMax = std::size_t{16} << 10;
 
 /// The steps and the hard state take effect together: no other operation, and no opening after a
@@ -288,9 +288,10 @@ struct LogWork {
   bool is_forced = false;
   bool has_other_ranges = false;  // The ring has keys that a script of this range must not touch.
   /// A follower cannot repeat the renewal of a key that has expired on the way, and a distant one
-  /// cannot afford to fetch it. With this, execute() gives such a renewal an effect with the whole
-  /// value, if the key had at most kRestatedLifeMax to live and has at most kRestatedBytesMax.
-  bool has_distant_followers = false;
+  /// cannot afford to fetch it. Unless this is 0, execute() gives such a renewal an effect with the
+  /// whole value, if the key had less than this to live and has at most kRestatedBytesMax.
+  base::Millis restated_life{0};
+  bool restates_dumps = false;  // Every replica has this store's StoreOpening::format.
   /// The smallest size limit of an item among the other nodes, or 0 if none is lower than this
   /// store's. execute() refuses a write above it, because a follower could not apply the entry.
   std::uint64_t peer_item_bytes_max = 0;
@@ -333,6 +334,8 @@ struct StoredHardState {
 
 /// The StoreOpening::format of a durable store.
 inline constexpr std::string_view kDurableFormat = "durable";
+/// That of a pool whose servers differ. It equals the format of no server.
+inline constexpr std::string_view kMixedFormat = "mixed";
 
 struct StoreOpening {
   /// What save() or wipe() last stored, as far as the store still has it; otherwise empty.

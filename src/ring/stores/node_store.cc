@@ -493,7 +493,7 @@ class PoolStore final : public NodeStore {
       merged.databases.intersect(opening.databases);
       merged.is_volatile = opening.is_volatile;
       if (opening.format != merged.format) {
-        merged.format = "mixed";  // It equals the format of no server.
+        merged.format = kMixedFormat;
       }
       if (state) {
         states.push_back(std::move(*state));

@@ -63,7 +63,8 @@ struct DividedWork {
             .steps = share.steps,
             .is_forced = true,
             .has_other_ranges = work.has_other_ranges,
-            .has_distant_followers = work.has_distant_followers,
+            .restated_life = work.restated_life,
+            .restates_dumps = work.restates_dumps,
             .peer_item_bytes_max = work.peer_item_bytes_max,
             .extra_time = work.extra_time};
   }

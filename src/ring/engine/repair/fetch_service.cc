@@ -28,6 +28,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
         respond_(std::move(respond)),
         generation_(node.state.generation()) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
+    // A founder, whose term is 0, copies only while its range has no log.
+    is_urgent_ = is_for_log() && (log_.term == 0 || sources.logs.on_fetch(log_, sender));
     if (request_.cursor) {
       reply_.cursors.emplace(request_.wanted.size());
     }
@@ -61,7 +63,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
       take(wave_[at], std::move(loaded));
     };
     node_.store.load_wave(
-        std::move(keys), {request_.format, request_.cursor, is_urgent()},
+        std::move(keys), {request_.format, request_.cursor, is_urgent_},
         {.on_key = on_key, .on_end = [self = shared_from_this()] { self->load_wave(); }});
   }
 
@@ -77,10 +79,6 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   }
 
   bool is_for_log() const { return !log_.ballot.is_zero(); }
-
-  /// Whether commits wait for the receiver. It would retry a refused fetch for ever, while the
-  /// range stands still. A founder, whose term is 0, copies only while its range has no log.
-  bool is_urgent() const { return is_for_log() && (log_.term == 0 || logs_.awaits(log_, sender_)); }
 
   /// Whether this node still has the data that the log's copy expects. That copy also removes the
   /// keys that its source lacks, so a source that has lost its data must not answer. Such a loss
@@ -106,7 +104,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
     const bool is_piece = !request_.cursor.value_or("").empty();
     if ((is_piece || !loaded.cursor.empty()) && request_.takes_terms) {
       if (!reply_.terms) {
-        reply_.terms = {is_urgent(), std::vector<PieceFacts>(reply_.items.size())};
+        reply_.terms = {is_urgent_, std::vector<PieceFacts>(reply_.items.size())};
       }
       reply_.terms->facts[index] = loaded.facts;
     }
@@ -164,6 +162,8 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   std::size_t next_ = 0;
   std::size_t bytes_ = 0;
   Grace::Work work_;
+  /// Commits wait for the receiver. It would retry a refused fetch for ever, and stop the range.
+  bool is_urgent_ = false;
 };
 
 }  // namespace

@@ -19,7 +19,7 @@ struct NodeContext;
 
 struct FetchSources {
   const LocalReplica& replica;
-  const LocalLogs& logs;
+  LocalLogs& logs;
   Snapshots& snapshots;
 };
 

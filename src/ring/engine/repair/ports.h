@@ -39,8 +39,8 @@ class LocalLogs {
   virtual base::Millis site_lag_of(NodeId id) const = 0;
   /// Whether this node leads that log in that term.
   virtual bool leads(const LeaderTerm& term) const = 0;
-  /// Whether it does, and its commits wait until that follower has applied more entries.
-  virtual bool awaits(const LeaderTerm& term, NodeId follower) const = 0;
+  /// Reports a follower's fetch to that leader. Returns whether its commits wait for the follower.
+  virtual bool on_fetch(const LeaderTerm& term, NodeId follower) = 0;
   /// Whether this node's replica is about to give the key that version, by applying its log.
   virtual bool will_apply(std::string_view key, const Version& version) const = 0;
   /// Whether the owner is a current replica of the range's log, and that log has all entries that

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -41,6 +42,7 @@ struct Peer {
   std::optional<base::SteadyTime> asked_at{};               // Set while a Status is outstanding.
   Stamp last_synced{};         // From its last status, kept while it is down.
   DatabaseLimits databases{};  // The same.
+  std::string store_format{};  // The same. It is empty for a peer without protocol 7.
   base::SteadyTime last_asked_at{};
   base::SteadyTime heard_at{};              // When `status` arrived.
   std::uint64_t news_hash = 0;              // See StatusSchedule::review().

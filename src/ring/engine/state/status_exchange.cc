@@ -368,6 +368,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   }
   peer.offers_tail = status.offers_tail;
   peer.offers_protocol_6 = status.flushes.has_value();
+  peer.store_format = status.copies ? status.copies->store_format : "";
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);

@@ -23,6 +23,8 @@ namespace {
 using redis::Id;
 using redis::Trait;
 
+constexpr std::size_t kRestoreWords = 4;
+
 /// The move of a larger element stays whole. Its entry has the element in the reply already, and
 /// must fit into one message.
 constexpr std::size_t kMovedElementBytesMax = std::size_t{16} << 20;
@@ -72,8 +74,8 @@ RedisProbe probe_for(const redis::Command& command) noexcept {
   if (command.has(Trait::SetsExpiry) && command.sole_key == 1) {
     return RedisProbe::ExpiryTime;
   }
-  if (command.has(Trait::SetsFieldExpiry) || command.id == Id::Xreadgroup ||
-      command.id == Id::Xclaim || command.id == Id::Xautoclaim) {
+  if (needs_field_expiry(command) || command.id == Id::Xreadgroup || command.id == Id::Xclaim ||
+      command.id == Id::Xautoclaim) {
     return RedisProbe::Clock;
   }
   if (command.id == Id::Hincrby || command.id == Id::Hincrbyfloat) {
@@ -123,6 +125,10 @@ bool needs_old_expiry(const redis::Command& command) noexcept {
       command.has(Trait::ReportsChange) && std::ranges::count(kRemovals, command.id) != 0;
   return !only_removes && !command.has(Trait::Overwrites) &&
          command.key_rule != redis::KeyRule::Script;
+}
+
+bool needs_field_expiry(const redis::Command& command) noexcept {
+  return command.has(Trait::SetsFieldExpiry) || command.id == Id::Hpersist;
 }
 
 bool is_counter(const redis::Command& command) noexcept {
@@ -249,9 +255,12 @@ void RedisEffects::derive_by_name() {
       derive_field_counter();
       break;
     case Id::Hsetnx:
+      words_ = {"HSET"};
+      add_words(write_->words.subspan(1));
+      report_words(Effect::Kind::KeepsExpiry);
+      break;
     case Id::Hpersist:
-      // The reply shows whether a field has expired on only one replica.
-      report(Effect::Kind::KeepsExpiry, write_->bytes, write_->reply);
+      report(Effect::Kind::Update, write_->bytes, write_->reply);
       break;
     case Id::Persist:
       report(Effect::Kind::Update, write_->bytes);
@@ -403,23 +412,35 @@ void RedisEffects::derive_key_expiry() {
   if (expiry == kAbsent || command.has(Trait::SetsWithTtl)) {
     report_string(words.back(), expiry);
   } else if (command.id == Id::Restore || command.id == Id::RestoreAsking) {
-    report_dump(words[3], expiry);
+    report_restored(words, expiry);
   } else if (expiry == effect_.keys.front().expiry) {
     return;
-  } else if (!resp::split_words(write_->restated, parts_) || parts_.size() != 4) {
+  } else if (!resp::split_words(write_->restated, parts_) || parts_.size() < kRestoreWords) {
     append_expiry_change(command_, words[1], expiry);
     report(Effect::Kind::Update, command_);
   } else if (parts_[0] == "SET") {
     report_string(parts_[2], expiry);
   } else {
-    report_dump(parts_[3], expiry);
+    report_restored(parts_, expiry);
   }
 }
 
-void RedisEffects::report_dump(std::string_view dump, Expiry expiry) {
-  const Decimal time(std::max<Expiry>(expiry, 0));
-  words_ = {"RESTORE", write_->words[1], time.text(), dump, "REPLACE", "ABSTTL"};
-  report_words(Effect::Kind::Overwrite);
+// No server accepts an empty payload, so only lua/restate.lua gives one.
+void RedisEffects::report_restored(RedisWords restore, Expiry expiry) {
+  const std::string_view key = restore[1];
+  if (!restore[3].empty()) {
+    const Decimal time(std::max<Expiry>(expiry, 0));
+    words_ = {"RESTORE", key, time.text(), restore[3], "REPLACE", "ABSTTL"};
+    report_words(Effect::Kind::Overwrite);
+    return;
+  }
+  report_string({}, kAbsent);
+  effect_.keys.front().expiry = kAbsent;
+  words_.assign(restore.begin() + kRestoreWords, restore.end());
+  report_words(Effect::Kind::KeepsExpiry);
+  effect_.keys.front().expiry = kPersistent;
+  append_expiry_change(command_, key, expiry);
+  report(Effect::Kind::Update, command_);
 }
 
 // The command keeps its conditions, because the fields of all replicas have equal expiry times.
@@ -453,7 +474,7 @@ void RedisEffects::derive_field_expiry() {
     words_[time_at] = time.text();
   }
   resp::append_request(words_, command_);
-  report(Effect::Kind::KeepsExpiry, command_, write_->reply);
+  report(Effect::Kind::Update, command_, write_->reply);
 }
 
 std::optional<std::int64_t> RedisEffects::probed_time() {

@@ -33,6 +33,9 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key,
                   std::string_view field = {});
 /// Whether the effects of `command` depend on the expiry that its keys had before.
 bool needs_old_expiry(const redis::Command& command) noexcept;
+/// Whether its effect has another result once one of its hash fields has expired. Its key's old
+/// expiry is then the earliest of those, so that a follower that comes too late fetches the key.
+bool needs_field_expiry(const redis::Command& command) noexcept;
 /// Whether `command` returns the new value of its string, so that its effect is a SET.
 bool is_counter(const redis::Command& command) noexcept;
 /// Whether this is a stream command whose effect each server would choose for itself.
@@ -125,7 +128,8 @@ class RedisEffects {
   void add_words(RedisWords words) { words_.insert(words_.end(), words.begin(), words.end()); }
   /// Reports that the only key now holds the string `value`, or nothing if `expiry` is kAbsent.
   void report_string(std::string_view value, Expiry expiry);
-  void report_dump(std::string_view dump, Expiry expiry);
+  /// The same for the value of a RESTORE, which may be from lua/restate.lua.
+  void report_restored(RedisWords restore, Expiry expiry);
   void report_words(Effect::Kind kind, std::string_view note = {});
   void report(Effect::Kind kind, std::string_view command = {}, std::string_view note = {});
 

@@ -76,11 +76,11 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
 }
 
 Expiry RedisExecute::restates_before() const {
-  if (!work_.has_distant_followers) {
+  if (work_.restated_life.count() == 0) {
     return 0;
   }
   return link_.context.ring_unix_ms() + (shift_.seconds() * kMillisPerSecond) +
-         kRestatedLifeMax.count();
+         work_.restated_life.count();
 }
 
 void RedisExecute::begin() {

@@ -1,9 +1,11 @@
 // The part of RedisExecute that turns requests into commands for the server.
 #include <algorithm>
+#include <iterator>
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/resp/request_writer.h"
 #include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/redis_log/script_wrapper.h"
@@ -307,14 +309,21 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   request.probes_keys = request.is_understood && needs_old_expiry(*request.command) &&
                         !(skips_counter_probes_ && is_counter(*request.command));
   for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
-    append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
+    if (link_.expires_fields && needs_field_expiry(*request.command)) {
+      std::vector<std::string_view> probe = {"EVAL", fields_lua(), "0"};
+      std::ranges::copy(words_of(request), std::back_inserter(probe));
+      resp::append_request(probe, commands_.add());
+    } else {
+      append_probe(commands_.add(), RedisProbe::ExpiryTime, use.name);
+    }
   }
   // Outside a transaction, the key could expire between the script and the command.
-  request.probes_renewal = work_.has_distant_followers && mode_ == Mode::Transaction &&
+  request.probes_renewal = work_.restated_life.count() != 0 && mode_ == Mode::Transaction &&
                            aborts_ == 0 && request.probes_keys && only_renews(request.command->id);
   if (request.probes_renewal) {
-    append_command(commands_.add(), {"EVAL", renewal_lua(), "1", words_of(request)[1],
-                                     Decimal(restates_before()).text()});
+    append_command(commands_.add(),
+                   {"EVAL", renewal_lua(), "1", words_of(request)[1],
+                    Decimal(restates_before()).text(), work_.restates_dumps ? "!" : ""});
   }
   add_addition_probes(request);
   if (request.is_wrapped) {
@@ -376,6 +385,7 @@ void RedisExecute::add_script_call(Request& request, std::uint64_t texts_before)
                           .database = request.database,
                           .tags = recorder_.tags(work_.has_other_ranges),
                           .restates_before = restates_before(),
+                          .restates_dumps = work_.restates_dumps,
                           .field = field,
                           .prefix = pending_prefix_};
   if (sends_digest) {

@@ -82,7 +82,9 @@ void append_script_call(std::string& out, std::array<std::string_view, 2> head, 
   rest.resize(kPendingFieldBytes + kPendingPrefixBytes);
   rest.append(database.text());
   if (terms.restates_before != 0) {
-    rest.append("<").append(Decimal(terms.restates_before).text());
+    rest.append("<")
+        .append(Decimal(terms.restates_before).text())
+        .append(terms.restates_dumps ? "!" : "");
   }
   rest.append(terms.may_list_keys ? "* " : " ").append(terms.tags);
   const std::array<std::string_view, 2> tail = {

@@ -64,9 +64,10 @@ struct ScriptTerms {
   std::string_view tags{};
   /// The server has all keys of the ring, so the script may list them although it has `tags`.
   bool may_list_keys = false;
-  Expiry restates_before = 0;  // The renewal of a key that expires earlier reports its value.
-  std::string_view field{};    // In `kvf:pending`; kPendingFieldBytes or none.
-  std::string_view prefix{};   // Of that field's value; kPendingPrefixBytes or none.
+  Expiry restates_before = 0;   // The renewal of a key that expires earlier reports its value.
+  bool restates_dumps = false;  // As in LogWork.
+  std::string_view field{};     // In `kvf:pending`; kPendingFieldBytes or none.
+  std::string_view prefix{};    // Of that field's value; kPendingPrefixBytes or none.
 };
 
 bool is_script_name(std::string_view name) noexcept;

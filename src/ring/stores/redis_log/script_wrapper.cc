@@ -145,6 +145,7 @@ LuaValues lua_constants() {
   return {{"K_BYTES_MAX", number(kScriptEffectBytesMax)},
           {"K_DATABASE_AT", number(kPendingFieldBytes + kPendingPrefixBytes + 1)},
           {"K_FIELD_BYTES", number(kPendingFieldBytes)},
+          {"K_FIELD_COMMANDS", " hexpire hexpireat hgetex hpersist hpexpire hpexpireat hsetex "},
           {"K_MARK", std::string(kDatabaseMark)},
           {"K_MARK_BYTE", number(static_cast<unsigned char>(kDatabaseMark.front()))},
           {"K_ABSENT", number(kAbsent)},
@@ -180,6 +181,23 @@ void append_filled(std::string& out, std::string_view code, const LuaValues& val
   out += code;
 }
 
+/// Returns the constants, and the functions that several files include.
+const LuaValues& common_values() {
+  static const LuaValues kValues = [] {
+    LuaValues values = lua_constants();
+    append_filled(values["K_EARLIEST"], kEarliestLua, values);
+    append_filled(values["K_RESTATE"], kRestateLua, values);
+    return values;
+  }();
+  return kValues;
+}
+
+std::string filled(std::string_view code) {
+  std::string text;
+  append_filled(text, code, common_values());
+  return text;
+}
+
 std::vector<std::string_view> wrapper_parts(const WrappedScript& script, bool is_reflective) {
   std::vector<std::string_view> parts = {is_reflective ? kReflectiveBodyLua : kBodyLua, kTermsLua};
   const bool records = script.wrapper == Wrapper::Recorder;
@@ -201,13 +219,12 @@ std::string_view loader_lua() noexcept {
 }
 
 std::string_view renewal_lua() {
-  static const std::string kText = [] {
-    LuaValues values = lua_constants();
-    append_filled(values["K_RESTATE"], kRestateLua, values);
-    std::string text;
-    append_filled(text, kRenewalLua, values);
-    return text;
-  }();
+  static const std::string kText = filled(kRenewalLua);
+  return kText;
+}
+
+std::string_view fields_lua() {
+  static const std::string kText = filled(kFieldsLua);
   return kText;
 }
 
@@ -232,7 +249,7 @@ void set_wrapped_text(WrappedScript& script, std::string_view version_db) {
     return std::to_string(std::ranges::count(code.substr(0, offset), '\n') +
                           (shebang.empty() ? 1 : 2));
   };
-  LuaValues values = lua_constants();
+  LuaValues values = common_values();
   values["K_CODE"] = std::string(code) + '\n';
   values["K_KINDS"] = survey.kinds + "false";
   values["K_SPECS"] = survey.specs;
@@ -242,7 +259,6 @@ void set_wrapped_text(WrappedScript& script, std::string_view version_db) {
   values["K_VERSIONS"] = version_db;
   values["K_NAME"] = script.name;
   values["K_SOURCE"] = script.is_function ? "user_function" : "user_script";
-  append_filled(values["K_RESTATE"], kRestateLua, values);
   append_filled(values["K_INTERCEPT"], kInterceptLua, values);
   script.text = first_line;
   for (const std::string_view part : wrapper_parts(script, survey.is_reflective)) {

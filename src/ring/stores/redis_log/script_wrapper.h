@@ -13,6 +13,8 @@ namespace kvferry::convergence {
 std::string_view loader_lua() noexcept;
 /// Returns lua/renewal.lua.
 std::string_view renewal_lua();
+/// Returns lua/fields.lua.
+std::string_view fields_lua();
 /// Returns the first line of a script without its line end if it is a shebang, and otherwise "".
 /// A server compiles what follows it.
 std::string_view shebang_in(std::string_view body) noexcept;

@@ -24,7 +24,7 @@ bool needs_no_key(std::string_view text) {
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
                                  Refusals refusals, ScriptSetting scripts)
     : work_(work),
-      restates_before_(work.has_distant_followers ? now_ms + kRestatedLifeMax.count() : 0),
+      restates_before_(work.restated_life.count() == 0 ? 0 : now_ms + work.restated_life.count()),
       refusals_(std::move(refusals)),
       scripts_(std::move(scripts)),
       planner_(is_redis, now_ms) {
@@ -70,7 +70,7 @@ CommandPlan StringExecution::plan_command(const LogRequest& request, Items& item
 
 bool StringExecution::needs_value(const CommandPlan& plan) const {
   return plan.change == CommandPlan::Change::Computes ||
-         (work_.has_distant_followers && plan.change == CommandPlan::Change::Touches);
+         (restates_before_ != 0 && plan.change == CommandPlan::Change::Touches);
 }
 
 void StringExecution::rehearse(const LogRequest& request, const CommandPlan& plan,

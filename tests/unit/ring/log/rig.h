@@ -91,6 +91,7 @@ class FakeNode final : private Outbox, private Storage {
   std::optional<Sequence> read_sees;                 // The last entry on which each read depends.
   Work::Outcome next_outcome = Work::Outcome::Done;  // Of the next work that has entries.
   std::uint64_t ahead_time = 0;                      // As in Work.
+  base::Millis distant_lag{0};                       // As in the last Work with jobs.
   std::size_t most_jobs = 0;                         // In one work.
   std::vector<NodeId> relayed;  // The relay of each Append to another datacenter.
 
@@ -99,6 +100,7 @@ class FakeNode final : private Outbox, private Storage {
   const Grace& grace() const override { return busy; }
   bool carries_protocol_4(NodeId to) const override { return to != old_peer; }
   bool carries_protocol_6(NodeId to) const override { return to != old_peer; }
+  bool pauses_for_fetches(NodeId leader) const override { return leader != old_peer; }
   bool is_in_own_datacenter(NodeId /*node*/) const override { return true; }
   void send_through(NodeId relay, std::span<const NodeId> receivers,
                     const Message& message) override {
@@ -119,6 +121,9 @@ class FakeNode final : private Outbox, private Storage {
       }
     } else if (!work.entries.empty()) {
       work.outcome = std::exchange(next_outcome, Work::Outcome::Done);
+      if (work.outcome == Work::Outcome::Ahead && work.must_stay_current) {
+        work.outcome = Work::Outcome::Later;
+      }
       work.ahead_time = ahead_time;
     }
     if (work.outcome != Work::Outcome::Done) {
@@ -134,6 +139,7 @@ class FakeNode final : private Outbox, private Storage {
         executed.push_back(submission.requests);
       }
     }
+    distant_lag = work.jobs.empty() ? distant_lag : work.distant_lag;
     most_jobs = std::max(most_jobs, work.jobs.size());
     work.discarded = discarded;
     if (work.saves_hard_state) {

@@ -35,10 +35,14 @@ void Applier::forget_fetched() {
   fetch_retry_.reset();
 }
 
+/// Entries have no deadline once a key is installed or the store was late for one, so they then
+/// need a wider margin.
 ReplayRules Applier::rules() const {
+  const bool has_no_deadline = was_late_ || !fetched_.empty();
   return {.ballot = ballot_,
           .term = work_->hard_state.term,
-          .soon = node_.clock.unix_ms() + (was_late_ ? 2 * kClockSkewMax : kExpiryMargin).count()};
+          .soon = node_.clock.unix_ms() +
+                  (has_no_deadline ? 2 * kClockSkewMax : kExpiryMargin).count()};
 }
 
 void Applier::run(std::weak_ptr<void> owner, log::Work& work, bool is_forced,
@@ -155,7 +159,8 @@ void Applier::on_inspected(const Inspection& found) {
 }
 
 void Applier::put_off(bool is_patient) {
-  finish(is_patient || !is_current() ? Outcome::Later : Outcome::Ahead);
+  const bool waits = is_patient || !is_current() || work_->must_stay_current;
+  finish(waits ? Outcome::Later : Outcome::Ahead);
 }
 
 /// An effect that writes several keys, such as RENAME, runs only if none of them is ahead. Keys

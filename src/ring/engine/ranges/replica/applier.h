@@ -27,7 +27,8 @@ class LocalReplica;
 class UnrepairableKeys;
 struct NodeContext;
 
-/// A current replica that needs more fetches in a row than this starts to copy.
+/// A current replica that needs more fetches in a row than this starts to copy, unless it is
+/// the foremost one.
 inline constexpr unsigned kFetchesWhileCurrentMax = 4;
 
 class Applier {

@@ -247,7 +247,10 @@ void Executor::execute(base::Callback<void()> done) {
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
-                       .has_distant_followers = node_.layout().datacenters().size() > 1,
+                       .restated_life = node_.layout().datacenters().size() > 1
+                                            ? kRestatedLifeMin + work.distant_lag
+                                            : base::Millis(0),
+                       .restates_dumps = restates_dumps_,
                        .peer_item_bytes_max = lower_peer_limit(node_),
                        .extra_time = work.extra_time,
                        .sync_listener = listener_},

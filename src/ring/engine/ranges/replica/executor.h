@@ -39,6 +39,8 @@ class Executor {
   /// Fills in the entries of the present work's writes from what its listener has received.
   const log::Work& fill_entries(const LogExecuted& executed);
 
+  /// As in LogWork.
+  void set_restates_dumps(bool restates_dumps) noexcept { restates_dumps_ = restates_dumps; }
   /// As in log::Storage.
   bool may_write_watched(const log::Work& work, const log::Submission& submission);
 
@@ -62,6 +64,7 @@ class Executor {
   Waitlist& waitlist_;
   AbsentKeys absent_;
   LastWrites last_writes_;
+  bool restates_dumps_ = false;
 
   // Of the first jobs of the next work.
   std::size_t noted_jobs_ = 0;

@@ -536,8 +536,8 @@ bool RangeLogs::leads(const LeaderTerm& term) const {
          replica->log().hard_state().term == term.term;
 }
 
-bool RangeLogs::awaits(const LeaderTerm& term, NodeId follower) const {
-  return leads(term) && find(term.ballot)->log().awaits(follower);
+bool RangeLogs::on_fetch(const LeaderTerm& term, NodeId follower) {
+  return leads(term) && find(term.ballot)->log().on_fetch(follower);
 }
 
 bool RangeLogs::will_apply(std::string_view key, const Version& version) const {

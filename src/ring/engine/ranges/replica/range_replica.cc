@@ -131,6 +131,10 @@ bool RangeReplica::carries_protocol_6(NodeId to) const {
   return transport_.carries_protocol_6(to);
 }
 
+bool RangeReplica::pauses_for_fetches(NodeId leader) const {
+  return node_.peers.offers_protocol_7(leader);
+}
+
 bool RangeReplica::is_in_own_datacenter(NodeId node) const {
   const Peer* const peer = node_.peers.find(node);
   return node == node_.self() || (peer != nullptr && peer->is_local);
@@ -269,8 +273,19 @@ bool RangeReplica::may_miss_unordered_writes() const {
   });
 }
 
+/// A member that is down is judged by its last status. A pool of different servers has no format.
+bool RangeReplica::have_equal_formats() const {
+  const std::string& own = node_.state.opening().format;
+  return own != kMixedFormat &&
+         std::ranges::all_of(log_.group().members, [&](const log::Member& one) {
+           const Peer* const peer = node_.peers.find(one.id);
+           return one.id == node_.self() || (peer != nullptr && peer->store_format == own);
+         });
+}
+
 void RangeReplica::review() {
   is_forced_ = needs_full_stores();
+  executor_.set_restates_dumps(have_equal_formats());
   log_.set_trust(trust());
   log_.set_stopping(status_exchange_.is_stopping());
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&

@@ -83,6 +83,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   const Grace& grace() const override;
   bool carries_protocol_4(NodeId to) const override;
   bool carries_protocol_6(NodeId to) const override;
+  bool pauses_for_fetches(NodeId leader) const override;
   bool is_in_own_datacenter(NodeId node) const override;
   void send_through(NodeId relay, std::span<const NodeId> receivers,
                     const log::Message& message) override;
@@ -102,6 +103,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool awaits_undoubted_leader() const;
   log::Trust trust() const;
   bool may_miss_unordered_writes() const;
+  bool have_equal_formats() const;
   /// Returns how much longer than usual the store may take for `work`.
   base::Millis extra_time_for(const log::Work& work) const;
   void review_stall();

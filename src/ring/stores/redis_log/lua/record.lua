@@ -1,6 +1,6 @@
 -- `record` runs a write and adds it to `log` in the form of script_report.h. `written` has each written key, with its
 -- expiry if that is still known, and otherwise with true.
--- luacheck: read globals restate run terms, ignore 211 221 241
+-- luacheck: read globals earliest restate run terms, ignore 211 221 241
 
 local keys = #KEYS < K_UNPACK_MAX / 2 and {unpack(KEYS)} or cmsgpack.unpack(cmsgpack.pack(KEYS))
 -- The log has room for its head and one write.
@@ -31,6 +31,10 @@ end
 
 -- `before` is the old expiry. Returns the reply, and then the probe's result unless the write has failed.
 local function record(words, size, before, probe, ...)
+  if (probe == K_PROBE_CLOCK or probe == K_PROBE_ALL) and ('K_FIELD_COMMANDS'):find(' ' .. words[1]:lower() .. ' ', 1, true) then
+    K_EARLIEST()
+    before = earliest(words)
+  end
   local reply = run(...)
   local shown, found = reply or false, -1
   if type(reply) == 'table' then
@@ -69,8 +73,8 @@ local function record(words, size, before, probe, ...)
     if type(old) == 'table' then old = old[2] end
     if old and old >= 0 and old ~= found and old < tonumber(terms:match('^%d+<(%d+)', K_DATABASE_AT) or 0) then
       K_RESTATE()
-      local restated = restate(words[2])
-      if restated then words, shown, bytes = restated, true, bytes + #restated[3] + #restated[4] end
+      local restated = restate(words[2], terms:find('^%d+<%d+!', K_DATABASE_AT))
+      if restated then words, shown, bytes = restated, true, bytes + #table.concat(restated) + 16 * #restated end
     end
   end
   log[count + 1], log[count + 2], log[count + 3], log[count + 4] = words, before, shown, found

@@ -4,4 +4,4 @@
 local run = redis.pcall
 local expiry = run('PEXPIRETIME', KEYS[1])
 K_RESTATE()
-return type(expiry) == 'number' and expiry >= 0 and expiry < tonumber(ARGV[1]) and restate(KEYS[1])
+return type(expiry) == 'number' and expiry >= 0 and expiry < tonumber(ARGV[1]) and restate(KEYS[1], ARGV[2] == '!')

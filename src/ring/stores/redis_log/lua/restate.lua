@@ -1,9 +1,20 @@
--- Returns a command that gives `key` its present value, or false if that is large; see LogWork::has_distant_followers.
+-- Returns a command that gives `key` its present value, or false if that is large; see LogWork::restated_life. Without
+-- `dumps`, a collection has the empty payload, followed by the command that adds its elements, which any server understands.
+-- A scan has the same reply in both protocols. Only a DUMP can carry a stream, or the expiry times of fields.
 -- luacheck: read globals run, ignore 211/restate
 
-local function restate(key)
-  local is_string = run('TYPE', key).ok == 'string'
-  local size = is_string and run('STRLEN', key) or run('MEMORY', 'USAGE', key)
-  local value = type(size) == 'number' and size <= K_RESTATED_BYTES_MAX and run(is_string and 'GET' or 'DUMP', key)
-  return type(value) == 'string' and (is_string and {'SET', key, value, 'KEEPTTL'} or {'RESTORE', key, '0', value})
+local function restate(key, dumps)
+  local kind = run('TYPE', key).ok
+  local size = kind == 'string' and run('STRLEN', key) or run('MEMORY', 'USAGE', key)
+  local value = type(size) == 'number' and size <= K_RESTATED_BYTES_MAX and run(kind == 'string' and 'GET' or 'DUMP', key)
+  if type(value) ~= 'string' then return false end
+  if kind == 'string' then return {'SET', key, value, 'KEEPTTL'} end
+  if dumps then return {'RESTORE', key, '0', value} end
+  local way = ({list = {'RPUSH'}, set = {'SADD', 'SSCAN'}, hash = {'HSET', 'HSCAN'}, zset = {'ZADD', 'ZSCAN'}})[kind]
+  if not way or kind == 'hash' and value:byte() >= 22 then return false end
+  local page = way[2] and run(way[2], key, 0, 'COUNT', K_RESTATED_BYTES_MAX) or {'0', run('LRANGE', key, 0, -1)}
+  if page[1] ~= '0' or not page[2][1] then return false end
+  local words = {'RESTORE', key, '0', '', way[1], key}
+  for i, word in ipairs(page[2]) do words[6 + i + (kind == 'zset' and i % 2 * 2 - 1 or 0)] = word end
+  return words
 end

@@ -86,6 +86,19 @@ Line called(Way way, Line line) {
   return line;
 }
 
+std::vector<std::string> commands_of(const std::vector<Effect>& effects) {
+  std::vector<std::string> commands;
+  std::vector<std::string_view> words;
+  for (const Effect& effect : effects) {
+    EXPECT_TRUE(resp::split_words(effect.command, words));
+    std::string& text = commands.emplace_back();
+    for (const std::string_view word : words) {
+      text.append(text.empty() ? "" : " ").append(word);
+    }
+  }
+  return commands;
+}
+
 /// Valkey 9.1 does not name the script in an error, unlike the recorder and other servers.
 void expect_reply(std::string found, const std::string& expected) {
   if (const std::size_t at = expected.find(" script: on @"); at < found.size()) {
@@ -173,6 +186,49 @@ TEST_P(RedisEffectsOf, AFieldThatHasExpiredBeforeAFollowerCountsInItStaysGone) {
   }
 }
 
+TEST_P(RedisEffectsOf, AFieldsRenewalNameTheEarliestExpiryThatTheyDependOn) {
+  LogNode leader;
+  if (leader.ask("HGETEX h FIELDS 1 a").starts_with('-')) {
+    GTEST_SKIP() << "this redis-server has no expiry of hash fields";
+  }
+  for (const Way way : kWays) {
+    for (const char* const line :
+         {"HEXPIRE h 900 FIELDS 2 a b", "HPERSIST h FIELDS 2 a b", "HGETEX h EX 900 FIELDS 2 a b",
+          "HSETEX h FXX EX 900 FIELDS 2 a c b c"}) {
+      SCOPED_TRACE(testing::PrintToString(called(way, line)));
+      leader.lead({"HSET h a 1 b 2 c 3", "HPEXPIREAT h 4000000000002 FIELDS 1 b",
+                   "HPEXPIREAT h 4000000000001 FIELDS 1 c"});
+      leader.lead_one(called(way, line));
+      ASSERT_EQ(leader.effects.size(), 1U);
+      EXPECT_EQ(leader.effects[0].kind, Effect::Kind::Update);
+      EXPECT_EQ(leader.effects[0].keys.at(0).expiry, 4'000'000'000'002);
+    }
+  }
+}
+
+TEST_P(RedisEffectsOf, ALateRenewalRebuildItsKeyWithOrWithoutADump) {
+  LogNode leader;
+  LogNode follower;
+  leader.restated_life = base::Seconds(100);
+  for (const Way way : kWays) {
+    for (const char* const line : {"SET k v", "RPUSH k 2 1 2", "SADD k a b", "HSET k a 1 b 2",
+                                   "ZADD k 0.1 a 1e300 b -inf c"}) {
+      for (const bool has_equal_servers : {false, true}) {
+        SCOPED_TRACE(testing::PrintToString(called(way, line)));
+        leader.restates_dumps = has_equal_servers;
+        leader.lead({"DEL k", line, "EXPIRE k 50"});  // The follower acts as if k had expired.
+        leader.lead_one(called(way, "EXPIRE k 200"));
+        const bool is_dump = leader.effects.at(0).command.find("RESTORE") != std::string::npos;
+        EXPECT_EQ(is_dump, has_equal_servers && Line(line)[0] != "SET");
+        expect_to_follow(leader, follower);
+
+        leader.lead_one(called(way, "EXPIRE k 300"));
+        EXPECT_THAT(commands_of(leader.effects), ElementsAre(StartsWith("PEXPIREAT k")));
+      }
+    }
+  }
+}
+
 TEST_P(RedisEffectsOf, NumbersThatLuaWouldRoundStayExact) {
   for (const Way way : kWays) {
     LogNode leader;
@@ -213,19 +269,6 @@ std::vector<std::string> outlines_of(const std::vector<Effect>& effects) {
     }
   }
   return outlines;
-}
-
-std::vector<std::string> commands_of(const std::vector<Effect>& effects) {
-  std::vector<std::string> commands;
-  std::vector<std::string_view> words;
-  for (const Effect& effect : effects) {
-    EXPECT_TRUE(resp::split_words(effect.command, words));
-    std::string& text = commands.emplace_back();
-    for (const std::string_view word : words) {
-      text.append(text.empty() ? "" : " ").append(word);
-    }
-  }
-  return commands;
 }
 
 TEST_P(RedisEffectsOf, AWriteNameItsKeysAsTheyWere) {

@@ -88,6 +88,8 @@ class LogNode : public rig::StoreRig {
     hard_state_ = only_reads ? "" : std::to_string(step_count);
     LogWork work{kSlot, hard_state_, provisional_state, {&step_, 1}, is_forced, has_other_ranges};
     work.peer_item_bytes_max = peer_item_bytes_max;
+    work.restated_life = restated_life;
+    work.restates_dumps = restates_dumps;
     store->execute(work, std::move(done));
   }
   /// Returns the replies, and sets `executed` and `effects`.
@@ -126,6 +128,8 @@ class LogNode : public rig::StoreRig {
   bool is_forced = false;
   bool has_other_ranges = false;
   bool only_reads = false;
+  base::Millis restated_life{0};
+  bool restates_dumps = false;
   std::uint64_t peer_item_bytes_max = 0;
   std::uint64_t step_count = 0;
   LogExecuted executed;

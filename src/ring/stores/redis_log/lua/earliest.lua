@@ -1,0 +1,14 @@
+-- Returns the earliest expiry time of the hash and of the fields that `words` names; see needs_field_expiry(). It returns false
+-- if Lua would round that time.
+-- luacheck: read globals run, ignore 211/earliest
+
+local function earliest(words)
+  local time, at = run('PEXPIRETIME', words[2]), 3
+  if type(time) ~= 'number' then return false end
+  while words[at] and tostring(words[at]):lower() ~= 'fields' do at = at + 1 end
+  for i = at + 2, #words, words[1]:lower() == 'hsetex' and 2 or 1 do
+    local own = run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[i])[1] or K_PERSISTENT
+    if own >= 0 and (time == K_PERSISTENT or own < time) then time = own end
+  end
+  return time < 2 ^ 53 and time
+end

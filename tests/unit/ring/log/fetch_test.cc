@@ -1,0 +1,92 @@
+// Followers that must fetch keys, as for an opaque effect or a renewal just before an expiry.
+#include <gtest/gtest.h>
+
+#include "tests/unit/ring/log/rig.h"
+
+namespace kvferry::convergence::log::fetch_test {
+namespace {
+
+using rig::Rig;
+using Texts = std::vector<std::string>;
+
+/// Node 1 leads, and neither follower has stored its write "a" for 200 ms.
+void stall_both_followers(Rig& rig) {
+  rig.campaign(1);
+  rig.node(2).is_stalled = rig.node(3).is_stalled = true;
+  rig.submit(1, 1, "a");
+  rig.run(200);
+}
+
+TEST(LogFetch, ASlowCommitAloneDoesNotPauseTheLeader) {
+  Rig rig;
+  stall_both_followers(rig);
+  rig.submit(1, 2, "b");
+  EXPECT_EQ(rig.node(1).executed, (Texts{"a", "b"}));
+}
+
+TEST(LogFetch, TheLeaderPausesUntilAFetchingFollowerHasCaughtUp) {
+  Rig rig;
+  stall_both_followers(rig);
+  rig.replica(1).on_fetch(2);
+  rig.submit(1, 2, "b");
+  EXPECT_EQ(rig.node(1).executed, Texts{"a"});
+  rig.node(2).is_stalled = false;
+  rig.run();
+  EXPECT_EQ(rig.replies(1), (Texts{"a", "b"}));
+}
+
+TEST(LogFetch, TheLeaderDoesNotPauseForAFollowerThatItDoesNotNeed) {
+  Rig rig;
+  rig.campaign(1);
+  rig.node(3).is_stalled = true;
+  rig.submit(1, 1, "a");
+  rig.run(200);
+  rig.replica(1).on_fetch(3);
+  rig.submit(1, 2, "b");
+  EXPECT_EQ(rig.replies(1), (Texts{"a", "b"}));
+}
+
+/// Returns the standing of node 3 after its store has found a fetched key to be ahead.
+Standing standing_after_ahead(bool is_foremost, NodeId old_peer) {
+  Rig rig;
+  for (const NodeId id : {1U, 2U, 3U}) {
+    rig.replica(id).guard_commits();
+  }
+  rig.campaign(1);
+  rig.node(3).old_peer = old_peer;
+  rig.node(2).is_stalled = is_foremost;
+  rig.node(3).is_stalled = true;
+  rig.submit(1, 1, "a");
+  rig.submit(1, 2, "b");
+  rig.run(200);
+  rig.node(3).is_stalled = false;
+  rig.run(1);
+  rig.node(3).next_outcome = Work::Outcome::Ahead;
+  rig.node(3).ahead_time = 70;
+  rig.run();
+  return rig.replica(3).hard_state().standing;
+}
+
+TEST(LogFetch, OnlyAFollowerThatAnotherHasPassedMayBeginToCopy) {
+  EXPECT_EQ(standing_after_ahead(true, 0), Standing::Current);
+  EXPECT_EQ(standing_after_ahead(false, 0), Standing::Copying);
+  EXPECT_EQ(standing_after_ahead(true, 1), Standing::Copying);  // That leader would not pause.
+}
+
+TEST(LogFetch, TheLeaderKnowsHowLateALiveDistantReplicaIs) {
+  Rig rig(rig::replicas(4), {.remote_members = 1});
+  rig.campaign(1);
+  rig.node(4).is_stalled = true;
+  rig.submit(1, 1, "a");
+  EXPECT_EQ(rig.node(1).distant_lag, base::Millis(0));
+  rig.run(3'000);
+  rig.submit(1, 2, "b");
+  EXPECT_EQ(std::chrono::floor<base::Seconds>(rig.node(1).distant_lag), base::Seconds(3));
+  rig.isolate(4);
+  rig.run(6'000);
+  rig.submit(1, 3, "c");
+  EXPECT_EQ(rig.node(1).distant_lag, base::Millis(0));
+}
+
+}  // namespace
+}  // namespace kvferry::convergence::log::fetch_test
