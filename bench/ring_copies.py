@@ -4,6 +4,9 @@
 KVFERRY_BINARY names the program. The CPU time is that of all nodes and of the backup command, until the compactions
 have ended. The peak memory is the resident size of the largest of those processes.
 A million keys need about 600 MB of disk space.
+
+With --managed, it instead replaces a node of a managed ring, and reports the CPU time of each process beside that of a full
+synchronization of Valkey 9, which must be on the PATH. KVFERRY_REDIS=valkey9 gives the ring that server too.
 """
 
 import argparse
@@ -21,11 +24,15 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 
+from ring_jobs import spread  # noqa: E402
 from support.faulty_ring import FaultyRing  # noqa: E402
 from support.kvferry import program  # noqa: E402
-from support.redis import request  # noqa: E402
+from support.managed_ring import ManagedRing, ManagedStore  # noqa: E402
+from support.process import wait_for  # noqa: E402
+from support.redis import RedisServer, RedisWire, request  # noqa: E402
 from support.ring import RingNode  # noqa: E402
 from support.ring_backup import address_of  # noqa: E402
+from support.trial_ring import TrialNode  # noqa: E402
 
 VALUE_BYTES = 100
 KEYS_PER_COMMAND = 1000
@@ -34,6 +41,7 @@ STEP_SECONDS_MAX = 3600
 POLL_SECONDS = 0.1
 # Nodes that together use less than this share of a core have finished their compactions. The verification of checksums uses less.
 IDLE_CPU_SHARE = 0.3
+APPEND_ONLY = ("--appendonly", "yes", "--appendfsync", "always")
 
 
 @dataclass
@@ -85,11 +93,11 @@ def wait_complete(ring: FaultyRing, keys: int) -> None:
     ring.wait_healthy()
 
 
-def fill(ring: FaultyRing, keys: int) -> None:
-    """The values are random, so that the store cannot compress them."""
+def fill(client: RedisWire, keys: int) -> None:
+    """Closes the client. The values are random, so that the store cannot compress them."""
     chance = random.Random(keys)
     firsts = range(0, keys, KEYS_PER_COMMAND)
-    with ring.client(ring.leader()) as client:
+    with client:
         for sent, first in enumerate(firsts, 1):
             numbers = range(first, min(keys, first + KEYS_PER_COMMAND))
             pairs = (word for number in numbers for word in (b"key:%d" % number, chance.randbytes(VALUE_BYTES)))
@@ -118,7 +126,7 @@ def measure(keys: int, options: argparse.Namespace) -> None:
         ring.take_down(replaced)
         shutil.rmtree(replaced.store.path)
         with measured(ring, "Fill two nodes", keys):
-            fill(ring, keys)
+            fill(ring.client(ring.leader()), keys)
         with measured(ring, "Refill the third", keys):
             ring.start(replaced)
             wait_complete(ring, keys)
@@ -132,17 +140,98 @@ def measure(keys: int, options: argparse.Namespace) -> None:
             back_up(ring, keys, usage)
 
 
+def info(server: RedisServer | ManagedStore) -> dict[str, str]:
+    with server.client() as client:
+        lines = client.value("INFO").decode().splitlines()
+    return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
+def server_seconds(server: RedisServer | ManagedStore) -> float:
+    """Returns the CPU time of a server and its forks, once it has rewritten its append-only file."""
+    while True:
+        time.sleep(2 * POLL_SECONDS)  # A server looks ten times a second whether a rewrite is due.
+        fields = info(server)
+        if fields["aof_rewrite_in_progress"] == fields["aof_rewrite_scheduled"] == "0":
+            return sum(float(fields["used_cpu_" + part]) for part in ("sys", "user", "sys_children", "user_children"))
+
+
+def replace_node(ring: ManagedRing, keys: int) -> dict[str, float]:
+    """Starts a follower again with an empty disk, and returns the CPU seconds of the processes."""
+    def seconds(nodes: list[TrialNode]) -> tuple[float, float]:
+        servers = sum(server_seconds(node.store) for node in nodes)
+        return sum(node.server.process.cpu_seconds() for node in nodes), servers
+
+    *sources, replaced = ring.leader_first()
+    ring.terminate(replaced)
+    shutil.rmtree(replaced.data)
+    before = seconds(sources)
+    ring.start(replaced)
+    wait_complete(ring, keys)
+    new, after = seconds([replaced]), seconds(sources)
+    return {"New node": new[0], "Its server": new[1], "Other nodes": after[0] - before[0], "Their servers": after[1] - before[1]}
+
+
+def synchronize(primary: RedisServer, folder: Path, keys: int) -> float:
+    """Returns the CPU seconds of the primary and of a new replica."""
+    def is_complete() -> bool:
+        time.sleep(POLL_SECONDS)
+        fields = info(replica)
+        return fields["master_link_status"] == "up" and fields.get("db0", "").startswith(f"keys={keys},")
+
+    before = server_seconds(primary)
+    with tempfile.TemporaryDirectory(dir=folder) as own, contextlib.ExitStack() as ends:
+        replica = RedisServer(Path(own), *APPEND_ONLY, "--replicaof", "127.0.0.1", primary.port, kind="valkey9")
+        ends.callback(replica.stop)
+        wait_for(is_complete, STEP_SECONDS_MAX, "the replica has all keys")
+        after = server_seconds(replica) + server_seconds(primary)
+    return after - before
+
+
+def measure_managed(keys: int, options: argparse.Namespace) -> dict[str, list[float]]:
+    """Returns each row of the table, with one figure for each repetition."""
+    rows: dict[str, list[float]] = {}
+    with contextlib.ExitStack() as ends:
+        folder = Path(ends.enter_context(tempfile.TemporaryDirectory(dir=options.folder)))
+        primary = RedisServer(folder, *APPEND_ONLY, "--repl-diskless-sync-delay", 0, kind="valkey9")
+        ends.callback(primary.stop)
+        fill(primary.client(), keys)
+        ring = ends.enter_context(ManagedRing(folder, options.io)).start_all()
+        fill(ring.client(ring.leader()), keys)
+        wait_complete(ring, keys)
+        for _ in range(options.repetitions):
+            parts = replace_node(ring, keys)
+            ours, theirs = sum(parts.values()), synchronize(primary, folder, keys)
+            parts.update({"Whole ring": ours, "Valkey's full synchronization": theirs, "Ratio": ours / theirs})
+            for title, figure in parts.items():
+                rows.setdefault(title, []).append(figure)
+    return rows
+
+
+def compare_managed(options: argparse.Namespace) -> None:
+    columns = [measure_managed(keys, options) for keys in options.keys]
+    print("| CPU seconds |", *(f"{keys:,} keys |" for keys in options.keys))
+    print("|---|" + "--:|" * len(columns))
+    for title in columns[0]:
+        print(f"| {title} |", *(f"{spread(column[title], 2)} |" for column in columns))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--keys", type=int, nargs="+", default=[100_000, 1_000_000], help="the sizes of the rings")
-    parser.add_argument("--repair-rate", help="the nodes' repair_rate, whose default limits the wall time of a refill")
+    kinds = parser.add_mutually_exclusive_group()
+    kinds.add_argument("--repair-rate", help="the nodes' repair_rate, whose default limits the wall time of a refill")
+    kinds.add_argument("--managed", action="store_true", help="replace a node of a managed ring")
+    parser.add_argument("--repetitions", type=int, default=3, help="how often --managed replaces the node")
     parser.add_argument("--folder", type=Path, help="where the nodes keep their data; by default a temporary folder")
     parser.add_argument("--io", choices=["epoll", "uring"], default="epoll")
     options = parser.parse_args()
-    if min(options.keys) < 1:
-        parser.error("--keys must be positive")
+    if min(*options.keys, options.repetitions) < 1:
+        parser.error("--keys and --repetitions must be positive")
     if options.folder and not options.folder.is_dir():
         parser.error(f"--folder must name an existing folder, but there is none at {options.folder}")
+    if options.managed:
+        compare_managed(options)
+        return
     print("| Step | Keys | Seconds | CPU seconds | CPU µs for each key | Peak memory, MB |\n|---|--:|--:|--:|--:|--:|")
     for keys in options.keys:
         measure(keys, options)
