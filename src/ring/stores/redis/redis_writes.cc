@@ -15,8 +15,9 @@ namespace {
 constexpr std::size_t kTransactionBytesMax = std::size_t{128} * 1024;
 /// The server keeps all queued commands in memory, and is slower once they outgrow its CPU caches.
 constexpr std::size_t kTransactionChangesMax = 32;
-/// Installs share their commands, so more of them fit.
-constexpr std::size_t kTransactionInstallsMax = 128;
+/// Installs share their commands, so a whole wave fits. A server with `appendfsync always` then
+/// syncs its file once for the wave, and a client behind it waits for that one sync.
+constexpr std::size_t kTransactionInstallsMax = kWaveKeysMax;
 
 constexpr std::string_view kOvertakenError =
     "-TRYAGAIN kvferry: the store was flushed before the command ran\r\n";

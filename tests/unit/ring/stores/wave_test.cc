@@ -7,7 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "core/base/number_text.h"
 #include "ring/model/key_name.h"
+#include "ring/stores/redis/redis_info.h"
+#include "ring/stores/resp_text.h"
 #include "ring/stores/values.h"
 #include "tests/unit/ring/stores/store_rig.h"
 
@@ -266,6 +269,18 @@ TEST_P(RedisEffectsOfWaves, NeedOnlyTheDocumentedPermissions) {
     strings.push_back({key, string_item(version(1), "v")});
   }
   EXPECT_THAT(install(target, strings), Each(Pair(testing::_, kDone)));
+}
+
+TEST_P(RedisEffectsOfWaves, ShortStringsShareOneTransaction) {
+  StoreRig node(GetParam());
+  node.start();
+  const auto transactions = [&node] {
+    const std::string info = node.servers[0]->ask("INFO commandstats\r\n");
+    return base::leading_number(field_of(resp::info_field(info, "cmdstat_exec"), "calls=", ','));
+  };
+  const std::uint64_t before = transactions();
+  EXPECT_THAT(install(node, mixed_items(dense_keys(kWaveKeysMax))), Each(Pair(testing::_, kDone)));
+  EXPECT_EQ(transactions(), before + 1);
 }
 
 TEST_P(RedisEffectsOfWaves, NoticeTheFirstKeyThatExpires) {
