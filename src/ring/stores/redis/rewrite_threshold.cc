@@ -1,0 +1,66 @@
+#include "ring/stores/redis/rewrite_threshold.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/base/number_text.h"
+#include "ring/stores/redis/redis_info.h"
+#include "ring/stores/resp_text.h"
+
+namespace kvferry::convergence {
+namespace {
+
+constexpr std::string_view kRewriteSetting = "auto-aof-rewrite-min-size";
+/// A raised threshold exceeds a whole step by this much. The server may outlive the node's process,
+/// and the next one can then tell that threshold from an operator's.
+constexpr std::uint64_t kRaisedRemainderBytes = 1;
+
+}  // namespace
+
+void RewriteThreshold::follow(std::string_view info) {
+  if (!link_.context.options.is_managed) {
+    return;
+  }
+  const std::uint64_t memory = info_number(info, "used_memory");
+  const std::uint64_t rewrites = info_number(info, "aof_rewrites");
+  if (std::exchange(rewrites_, rewrites) != rewrites) {
+    memory_bytes_ = memory;
+  }
+  const std::uint64_t steps = (memory - std::min(memory, memory_bytes_)) / kRewriteStepBytes;
+  const std::uint64_t threshold =
+      kRewriteBytesMin + (steps == 0 ? 0 : (steps * kRewriteStepBytes) + kRaisedRemainderBytes);
+  if (std::exchange(threshold_bytes_, threshold) == threshold) {
+    return;
+  }
+  std::string command;
+  append_command(command, {"CONFIG", "GET", kRewriteSetting});
+  link_.session.send(command);
+  link_.session.expect(
+      1, {}, [this](Replies replies) { on_setting(replies.is_lost ? "" : replies.next()); });
+}
+
+void RewriteThreshold::on_setting(std::string_view reply) {
+  std::vector<std::string_view> words;
+  if (!resp::split_words(reply, words) || words.size() != 2) {
+    threshold_bytes_ = 0;
+    return;
+  }
+  const std::uint64_t found = base::leading_number(words[1]);
+  const bool is_own =
+      found == kRewriteBytesMin || found % kRewriteStepBytes == kRaisedRemainderBytes;
+  if (!is_own || found == threshold_bytes_) {
+    return;
+  }
+  std::string command;
+  append_command(command, {"CONFIG", "SET", kRewriteSetting, Decimal(threshold_bytes_).text()});
+  link_.session.send(command);
+  link_.session.expect(1, {}, [this](Replies replies) {
+    if (replies.is_lost || is_redis_error(replies.next())) {
+      threshold_bytes_ = 0;
+    }
+  });
+}
+
+}  // namespace kvferry::convergence
