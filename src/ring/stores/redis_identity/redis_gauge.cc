@@ -44,6 +44,7 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
     link_.close_for(probe);
     return false;
   }
+  rewrite_threshold_.follow(info);
   constexpr std::uint64_t kMicrosPerMilli = 1'000;
   const auto unix_ms =
       static_cast<std::int64_t>(info_number(info, "server_time_usec") / kMicrosPerMilli);

@@ -12,6 +12,7 @@
 
 #include "core/base/delegate.h"
 #include "ring/stores/redis/redis_link.h"
+#include "ring/stores/redis/rewrite_threshold.h"
 #include "ring/stores/redis_identity/pipeline.h"
 
 namespace kvferry::convergence {
@@ -27,7 +28,10 @@ class RedisGauge {
   RedisGauge(RedisLink& link, OnMeasured on_measured) : link_(link), on_measured_(on_measured) {}
 
   /// The server's user may have other rights on a new connection.
-  void on_connected() noexcept { forbids_config_ = false; }
+  void on_connected() noexcept {
+    forbids_config_ = false;
+    rewrite_threshold_.on_connected();
+  }
   void on_wiped() noexcept { keys_ = 0; }
   /// Call this when INFO is sent. The time until measure() is the error of the clock's reading.
   void on_asked();
@@ -46,6 +50,7 @@ class RedisGauge {
  private:
   RedisLink& link_;
   const OnMeasured on_measured_;
+  RewriteThreshold rewrite_threshold_{link_};
   base::SteadyTime asked_at_{};
   // As of the last measurement.
   std::uint64_t keys_ = 0;
