@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/printable.h"
-#include "core/base/size_text.h"
+#include "core/base/resources/size_text.h"
 #include "ring/model/key_name.h"
 
 namespace kvferry::convergence {

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "core/base/control_groups.h"
-#include "core/base/size_text.h"
+#include "core/base/resources/control_groups.h"
+#include "core/base/resources/size_text.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/model/report.h"
 #include "ring/stores/redis/redis_info.h"

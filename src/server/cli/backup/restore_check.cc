@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/base/printable.h"
-#include "core/base/size_text.h"
+#include "core/base/resources/size_text.h"
 #include "core/base/store_keys.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/model/codec.h"

@@ -5,7 +5,7 @@
 #include <thread>
 #include <utility>
 
-#include "core/base/size_text.h"
+#include "core/base/resources/size_text.h"
 #include "ring/model/batch.h"
 #include "server/cli/backup/backup_file.h"
 #include "server/cli/backup/staged_file.h"

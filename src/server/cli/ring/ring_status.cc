@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "core/base/printable.h"
-#include "core/base/size_text.h"
+#include "core/base/resources/size_text.h"
 #include "ring/engine/state/layout.h"
 #include "server/cli/ring/terminal_text.h"
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "core/base/control_groups.h"
+#include "core/base/resources/control_groups.h"
 
 namespace kvferry::runtime {
 

@@ -1,4 +1,4 @@
-#include "core/base/size_text.h"
+#include "core/base/resources/size_text.h"
 
 #include <array>
 #include <fmt/format.h>
