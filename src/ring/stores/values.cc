@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
+#include <utility>
 #include <vector>
+#include <xxhash.h>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/stores/resp_text.h"
@@ -32,6 +35,40 @@ std::uint64_t hash_score(std::string_view text, std::uint64_t seed) noexcept {
     return hash_bytes(text, seed);
   }
   return hash_number(score == 0 ? 0 : std::bit_cast<std::uint64_t>(score), seed);
+}
+
+/// Returns the bytes of a string that its digest hashes, and the seed for them.
+std::pair<std::string_view, std::uint64_t> hashed_part_of(std::string_view bytes,
+                                                          std::uint32_t flags) noexcept {
+  // PFCOUNT caches its result in these bytes of a HyperLogLog, on the one replica that runs it.
+  constexpr std::size_t kCacheBegin = 8;
+  constexpr std::size_t kCacheEnd = 16;
+  if (bytes.starts_with("HYLL") && bytes.size() >= kCacheEnd) {
+    return {bytes.substr(kCacheEnd), hash_bytes(bytes.substr(0, kCacheBegin), flags)};
+  }
+  return {bytes, flags};
+}
+
+/// A sum does not depend on the order, so a list puts each position into its term. `position` is
+/// that of the first element.
+std::uint64_t sum_of_elements(Encoding encoding, std::span<const std::string_view> words,
+                              std::uint64_t position) noexcept {
+  std::uint64_t sum = 0;
+  for (std::size_t i = 0; i < words.size(); i += element_width(encoding)) {
+    const std::uint64_t first = hash_bytes(words[i]);
+    if (encoding == Encoding::Hash || encoding == Encoding::ExpiringHash) {
+      sum += hash_bytes(words[i + 1], first);
+    } else if (encoding == Encoding::SortedSet) {
+      sum += hash_score(words[i + 1], first);
+    } else {
+      sum += encoding == Encoding::List ? hash_number(position + i, first) : first;
+    }
+  }
+  return sum;
+}
+
+std::uint64_t digest_of_sum(Encoding encoding, std::uint64_t sum) noexcept {
+  return nonzero_digest(hash_number(sum, hash_bytes(add_command_of(encoding))));
 }
 
 }  // namespace
@@ -172,14 +209,8 @@ bool has_field_expiry(std::string_view payload) noexcept {
 }
 
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept {
-  // PFCOUNT caches its result in these bytes of a HyperLogLog, on the one replica that runs it.
-  constexpr std::size_t kCacheBegin = 8;
-  constexpr std::size_t kCacheEnd = 16;
-  if (bytes.starts_with("HYLL") && bytes.size() >= kCacheEnd) {
-    return nonzero_digest(
-        hash_bytes(bytes.substr(kCacheEnd), hash_bytes(bytes.substr(0, kCacheBegin), flags)));
-  }
-  return nonzero_digest(hash_bytes(bytes, flags));
+  const auto [rest, seed] = hashed_part_of(bytes, flags);
+  return nonzero_digest(hash_bytes(rest, seed));
 }
 
 std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_view bytes) {
@@ -187,23 +218,63 @@ std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_vi
   if (!split_collection(encoding, bytes, words)) {
     return std::nullopt;
   }
-  // A sum does not depend on the order, and a list puts each position into its term.
-  std::uint64_t sum = 0;
-  for (std::size_t i = 0; i < words.size(); i += element_width(encoding)) {
-    const std::uint64_t first = hash_bytes(words[i]);
-    if (encoding == Encoding::Hash || encoding == Encoding::ExpiringHash) {
-      sum += hash_bytes(words[i + 1], first);
-    } else if (encoding == Encoding::SortedSet) {
-      sum += hash_score(words[i + 1], first);
-    } else {
-      sum += encoding == Encoding::List ? hash_number(i, first) : first;
-    }
-  }
-  return nonzero_digest(hash_number(sum, hash_bytes(add_command_of(encoding))));
+  return digest_of_sum(encoding, sum_of_elements(encoding, words, 0));
 }
 
 std::uint64_t opaque_digest(std::string_view type, std::string_view bytes) noexcept {
   return nonzero_digest(hash_bytes(bytes, hash_bytes(type)));
+}
+
+PieceDigest::PieceDigest(std::string_view type, std::uint64_t length)
+    : encoding_(encoding_of_type(type)), length_(length) {
+  if (encoding_ == Encoding::Dump) {
+    std::string header;
+    append_array_header(header, length);
+    start_hash(hash_bytes(type));
+    add_to_hash(header);
+  }
+}
+
+void PieceDigest::add(std::string_view piece) {
+  std::vector<std::string_view> parts;
+  if (encoding_ == Encoding::String) {
+    std::string_view bytes = resp::bulk_of(piece).value_or("");
+    count_ += bytes.size();
+    if (hash_ == nullptr) {
+      const auto [rest, seed] = hashed_part_of(bytes, 0);
+      start_hash(seed);
+      bytes = rest;
+    }
+    add_to_hash(bytes);
+  } else if (encoding_ == Encoding::Dump && resp::split_array(piece, parts)) {
+    count_ += parts.size();
+    add_to_hash(piece.substr(piece.find('\n') + 1));
+  } else if (split_collection(encoding_, piece, parts)) {
+    sum_ += sum_of_elements(encoding_, parts, count_);
+    count_ += parts.size() / element_width(encoding_);
+  }
+}
+
+std::uint64_t PieceDigest::finish() const noexcept {
+  if (count_ != length_) {
+    return 0;
+  }
+  return hash_ == nullptr ? digest_of_sum(encoding_, sum_)
+                          : nonzero_digest(XXH3_64bits_digest(hash_.get()));
+}
+
+void PieceDigest::start_hash(std::uint64_t seed) {
+  hash_.reset(XXH3_createState());
+  KVF_CHECK(hash_ != nullptr);
+  XXH3_64bits_reset_withSeed(hash_.get(), seed);
+}
+
+void PieceDigest::add_to_hash(std::string_view bytes) noexcept {
+  XXH3_64bits_update(hash_.get(), bytes.data(), bytes.size());
+}
+
+void PieceDigest::FreeState::operator()(XXH3_state_s* state) const noexcept {
+  XXH3_freeState(state);
 }
 
 }  // namespace kvferry::convergence

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -13,6 +14,8 @@
 #include <vector>
 
 #include "ring/model/store.h"
+
+struct XXH3_state_s;
 
 namespace kvferry::convergence {
 
@@ -64,5 +67,33 @@ std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcep
 std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_view bytes);
 /// The digest of any other type, from bytes that depend on the content alone.
 std::uint64_t opaque_digest(std::string_view type, std::string_view bytes) noexcept;
+
+/// Computes the digest of a string, a collection or a stream from its pieces. The result is that of
+/// the functions above for the whole value, which for a stream is the reply to XRANGE.
+class PieceDigest {
+ public:
+  /// `type` is a reply of TYPE. `length` counts the bytes of a string, and otherwise the elements.
+  PieceDigest(std::string_view type, std::uint64_t length);
+
+  /// Adds the next piece, which is a RESP2 bulk string or array. The first piece of a string must
+  /// have at least 16 bytes, or all of them.
+  void add(std::string_view piece);
+  /// Returns 0 unless the pieces have had exactly `length` bytes or elements.
+  std::uint64_t finish() const noexcept;
+
+ private:
+  struct FreeState {
+    void operator()(XXH3_state_s* state) const noexcept;
+  };
+
+  void start_hash(std::uint64_t seed);
+  void add_to_hash(std::string_view bytes) noexcept;
+
+  Encoding encoding_;  // Dump stands for a stream.
+  std::uint64_t length_;
+  std::uint64_t count_ = 0;
+  std::uint64_t sum_ = 0;                          // Of a collection.
+  std::unique_ptr<XXH3_state_s, FreeState> hash_;  // Of a string or a stream.
+};
 
 }  // namespace kvferry::convergence

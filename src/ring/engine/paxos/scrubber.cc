@@ -16,6 +16,10 @@
 namespace kvferry::convergence {
 namespace {
 
+/// If the store has taken longer for the keys of one step, a peer could need more than the timeout
+/// of a request for them.
+constexpr base::Millis kQuickInspectionMax{1000};
+
 /// Gives a key that the node no longer owns a version below every write, so that the handover finds
 /// it. No leader can adopt the key, because its owners may not have it.
 class OutgoingAdoption final : public LockedOperation {
@@ -49,6 +53,10 @@ class OutgoingAdoption final : public LockedOperation {
   std::string key_;
   StepDone done_;
 };
+
+bool is_skipped(const KeyState& state) {
+  return state.is_present() && state.digest == 0;
+}
 
 struct Mismatches {
   std::set<std::string> keys;
@@ -137,18 +145,39 @@ void Scrubber::check_next() {
       page_.end() - static_cast<std::ptrdiff_t>(std::min(page_.size(), kKeysPerScrubStep));
   const std::vector<std::string> keys(first, page_.end());
   page_.erase(first, page_.end());
-  node_.store.inspect(keys, Detail::WithDigest, [this, keys](Inspection&& found) {
+  const base::SteadyTime began = node_.environment.now();
+  node_.store.inspect(keys, Detail::ForScrub, [this, keys, began](Inspection&& found) {
     const auto go_on = [this, count = keys.size()](bool is_checked) {
       has_missed_key_ = has_missed_key_ || !is_checked;
       progress_.done += count;
       node_.pace(count * kScrubBytesPerKey, [this] { check_next(); });
     };
-    if (found.outcome == StoreOutcome::Done && is_valid()) {
+    if (found.outcome != StoreOutcome::Done || !is_valid()) {
+      go_on(false);
+    } else if (node_.environment.now() - began <= kQuickInspectionMax) {
       compare(keys, found.keys, go_on);
     } else {
-      go_on(false);
+      compare_singly(keys, std::move(found.keys), go_on);
     }
   });
+}
+
+void Scrubber::compare_singly(std::vector<std::string> keys, std::vector<KeyState> own,
+                              StepDone done) {
+  if (keys.empty() || !is_valid()) {
+    done(keys.empty());
+    return;
+  }
+  const std::string key = std::move(keys.back());
+  const KeyState state = own.back();
+  keys.pop_back();
+  own.pop_back();
+  compare({key}, {state},
+          [this, keys = std::move(keys), own = std::move(own),
+           done = std::move(done)](bool is_checked) mutable {
+            has_missed_key_ = has_missed_key_ || !is_checked;
+            compare_singly(std::move(keys), std::move(own), std::move(done));
+          });
 }
 
 void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
@@ -217,7 +246,7 @@ bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
   if (own.version != theirs.version || !own.is_present()) {
     return false;
   }
-  return theirs.is_present() ? own.digest != theirs.digest
+  return theirs.is_present() ? !is_skipped(own) && own.digest != theirs.digest
                              : own.expiry == kPersistent && !node_.state.opening().evicts;
 }
 
@@ -267,9 +296,10 @@ void Scrubber::serve(const Inspect& request, Respond<InspectReply> respond) {
     respond(nullptr);
     return;
   }
-  node_.store.inspect(request.keys, Detail::WithDigest,
+  node_.store.inspect(request.keys, Detail::ForScrub,
                       [this, respond = std::move(respond)](Inspection&& found) mutable {
                         InspectReply reply{.keys = std::move(found.keys)};
+                        std::ranges::replace_if(reply.keys, is_skipped, KeyState{});
                         const bool is_sound =
                             found.outcome == StoreOutcome::Done && may_compare(node_);
                         respond(is_sound ? &reply : nullptr);

@@ -40,7 +40,8 @@ class Scrubber {
   void step();
   /// Makes a scrub due now.
   void request();
-  /// Answers a peer's scrub with the content digests of the requested keys.
+  /// Answers a peer's scrub with the content digests of the requested keys. A key whose value the
+  /// store has skipped gets the version zero, which no peer compares.
   void serve(const Inspect& request, Respond<InspectReply> respond);
   Progress progress() const;
 
@@ -50,6 +51,8 @@ class Scrubber {
   void check_next();
   void compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                StepDone done);
+  /// Works like compare(), but asks the peers about one key after the other.
+  void compare_singly(std::vector<std::string> keys, std::vector<KeyState> own, StepDone done);
   void find_mismatches(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                        const std::vector<KeyState>& theirs, std::set<std::string>& suspects);
   bool differs(const KeyState& own, const KeyState& theirs) const;

@@ -13,7 +13,6 @@ namespace {
 
 /// A key whose type keeps changing is given up after this many round trips.
 constexpr unsigned kDigestRoundsMax = 8;
-constexpr std::uint64_t kDigestedMemoryBytesMax = std::uint64_t{512} << 20;
 
 /// Reads keys in rounds until one round yields all of them. Every round reads all records again, so
 /// the result is that of a single moment.

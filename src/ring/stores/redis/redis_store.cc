@@ -56,7 +56,9 @@ class RedisStore final : public ServerStore, private backend::SessionHost {
     if (!admit(keys, false, done)) {
       return;
     }
-    if (detail >= Detail::WithDigest) {
+    if (detail == Detail::ForScrub) {
+      digest_redis_keys_in_pieces(link_, reads_, keys, std::move(done));
+    } else if (detail == Detail::WithDigest) {
       digest_redis_keys(link_, reads_, keys, std::move(done));
     } else {
       reads_.inspect(keys, detail, std::move(done));

@@ -32,6 +32,20 @@ TEST(Digest, ComparesScoresAsNumbers) {
   EXPECT_NE(digest(Encoding::SortedSet, {"a", "inf"}), digest(Encoding::SortedSet, {"a", "-inf"}));
 }
 
+TEST(Digest, OfPiecesNeedsExactlyTheAnnouncedElements) {
+  const auto of_pieces = [](std::initializer_list<std::string> pieces) {
+    PieceDigest set("set", 3);
+    for (const std::string& piece : pieces) {
+      set.add(piece);
+    }
+    return set.finish();
+  };
+  EXPECT_EQ(of_pieces({array({"c"}), array({}), array({"a", "b"})}),
+            digest(Encoding::Set, {"a", "b", "c"}));
+  EXPECT_EQ(of_pieces({array({"a", "b"})}), 0U);
+  EXPECT_EQ(of_pieces({array({"a", "b"}), array({"b", "c"})}), 0U);
+}
+
 TEST(Digest, DistinguishesTypesAndFlags) {
   EXPECT_NE(digest(Encoding::List, {"a"}), digest(Encoding::Set, {"a"}));
   EXPECT_NE(string_digest("a", 0), digest(Encoding::Set, {"a"}));

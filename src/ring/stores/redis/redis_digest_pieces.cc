@@ -1,0 +1,202 @@
+// The part of redis_digest.h that reads values in pieces.
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "core/protocol/resp/request_writer.h"
+#include "ring/stores/redis/redis_digest.h"
+#include "ring/stores/redis/redis_scripts.h"
+#include "ring/stores/resp_text.h"
+#include "ring/stores/values.h"
+
+namespace kvferry::convergence {
+namespace {
+
+/// One command asks for at most this many elements, except of a very long list. A round trip
+/// can exceed kPieceBytes by as many, where the elements suddenly become larger.
+constexpr std::uint64_t kDigestStepElementsMax = 64;
+
+/// What lua/digest_pieces.lua reports of one key. The default asks for a whole reading of it alone.
+struct DigestVisit {
+  std::string_view type{};
+  std::int64_t memory_bytes = kPieceBytes;
+  std::int64_t length = -1;
+  std::string_view position{};
+  std::vector<std::string_view> pieces{};
+
+  static DigestVisit of(std::string_view reply) {
+    DigestVisit visit;
+    resp::ReplyCursor cursor(reply);
+    std::int64_t count = 0;
+    std::string_view pieces;
+    const bool is_sound = cursor.array(count) && cursor.text(visit.type) &&
+                          cursor.integer(visit.memory_bytes) && cursor.integer(visit.length) &&
+                          cursor.text(visit.position) && cursor.value(pieces) &&
+                          resp::split_array(pieces, visit.pieces);
+    return is_sound ? visit : DigestVisit{};
+  }
+};
+
+/// Reads the keys in order, with one round trip outstanding. Those that the script cannot read
+/// follow at the end.
+class PieceReading : public std::enable_shared_from_this<PieceReading> {
+ public:
+  PieceReading(RedisLink& link, RedisReads& reads, std::span<const std::string> keys,
+               Store::Done<Inspection> done)
+      : link_(link),
+        reads_(reads),
+        keys_(keys.begin(), keys.end()),
+        states_(keys.size()),
+        done_(std::move(done)) {}
+
+  /// There must be a key left.
+  void read_pieces() {
+    const std::uint32_t database = database_of(keys_[next_]);
+    std::size_t end = next_ + 1;
+    while (!begun_ && end < keys_.size() && database_of(keys_[end]) == database) {
+      ++end;
+    }
+    const auto keys = std::span(keys_).subspan(next_, end - next_);
+    append_commands(reads_.commands_in(database, keys.size() + 1), keys);
+    reads_.query(keys, begun_ ? begun_->extra_time : base::Millis(0),
+                 [self = shared_from_this()](std::span<const Version> versions, Replies replies) {
+                   self->on_pieces(versions, replies);
+                 });
+  }
+
+ private:
+  /// The key `next_`, as it was at its first piece.
+  struct Begun {
+    Version version;
+    std::string type;
+    std::int64_t length;
+    base::Millis extra_time;  // For a step of elements that are large.
+    PieceDigest digest;
+    std::string position{};
+  };
+  struct WholeKey {
+    std::size_t index;
+    std::int64_t memory_bytes;
+  };
+
+  /// The script cannot report the expiry times, because Lua rounds large integers.
+  void append_commands(std::string& out, std::span<const std::string> keys) const {
+    const Decimal count(keys.size());
+    std::vector<std::string_view> words = {"EVAL", kDigestPiecesScript, count.text()};
+    for (const std::string& key : keys) {
+      append_command(out, {"PEXPIRETIME", words.emplace_back(plain_key_of(key))});
+    }
+    const Decimal budget(kPieceBytes);
+    const Decimal memory_max(kDigestedMemoryBytesMax);
+    const Decimal step_max(kDigestStepElementsMax);
+    words.push_back(begun_ ? begun_->position : std::string_view());
+    words.push_back(begun_ ? begun_->type : std::string_view());
+    words.insert(words.end(), {budget.text(), memory_max.text(), step_max.text()});
+    resp::append_request(words, out);
+  }
+
+  void on_pieces(std::span<const Version> versions, Replies replies) {
+    if (!link_.accept_outages(replies)) {
+      done_({});
+      return;
+    }
+    std::vector<std::string_view> visits;
+    if (!resp::split_array(replies.all.back(), visits) || visits.empty()) {
+      visits.assign(1, {});
+    }
+    visits.resize(std::min(visits.size(), versions.size()));
+    for (std::size_t i = 0; i < visits.size() && (i == 0 || !begun_); ++i) {
+      states_[next_] = {.version = versions[i],
+                        .expiry = resp::integer_of(replies.all[i]).value_or(kPersistent)};
+      if (take_visit(DigestVisit::of(visits[i]), states_[next_])) {
+        begun_.reset();
+        ++next_;
+      }
+    }
+    if (next_ < keys_.size()) {
+      read_pieces();
+    } else {
+      read_whole_keys();
+    }
+  }
+
+  /// Returns whether the key needs no further piece.
+  bool take_visit(const DigestVisit& visit, KeyState& state) {
+    if (!state.is_present() || visit.type == "none") {
+      state.expiry = kAbsent;
+      return true;
+    }
+    if (visit.length < 0) {
+      whole_keys_.push_back({next_, visit.memory_bytes});
+      return true;
+    }
+    if (!begun_) {
+      const auto length = static_cast<std::uint64_t>(visit.length);
+      const std::uint64_t step_bytes = static_cast<std::uint64_t>(visit.memory_bytes) /
+                                       std::max<std::uint64_t>(length / kDigestStepElementsMax, 1);
+      begun_ = {state.version, std::string(visit.type), visit.length,
+                backend::time_for_bytes(step_bytes), PieceDigest(visit.type, length)};
+    } else if (state.version != begun_->version || visit.type != begun_->type ||
+               visit.length != begun_->length) {
+      return true;
+    }
+    for (const std::string_view piece : visit.pieces) {
+      begun_->digest.add(piece);
+    }
+    begun_->position = visit.position;
+    state.digest = visit.position.empty() ? begun_->digest.finish() : 0;
+    return visit.position.empty();
+  }
+
+  /// Reads as many of them at once as fit into kPieceBytes, but at least one.
+  void read_whole_keys() {
+    std::vector<std::string> keys;
+    std::vector<std::size_t> indexes;
+    for (std::int64_t room = kPieceBytes; !whole_keys_.empty(); whole_keys_.pop_back()) {
+      room -= whole_keys_.back().memory_bytes;
+      if (room < 0 && !keys.empty()) {
+        break;
+      }
+      keys.push_back(keys_[indexes.emplace_back(whole_keys_.back().index)]);
+    }
+    if (keys.empty()) {
+      done_({.outcome = StoreOutcome::Done, .keys = std::move(states_)});
+      return;
+    }
+    digest_redis_keys(link_, reads_, keys,
+                      [this, self = shared_from_this(), indexes](Inspection&& found) {
+                        if (found.outcome != StoreOutcome::Done) {
+                          done_(std::move(found));
+                          return;
+                        }
+                        for (std::size_t i = 0; i < indexes.size(); ++i) {
+                          states_[indexes[i]] = found.keys[i];
+                        }
+                        read_whole_keys();
+                      });
+  }
+
+  RedisLink& link_;
+  RedisReads& reads_;
+  const std::vector<std::string> keys_;
+  std::vector<KeyState> states_;
+  Store::Done<Inspection> done_;
+  std::size_t next_ = 0;
+  std::optional<Begun> begun_;
+  std::vector<WholeKey> whole_keys_;
+};
+
+}  // namespace
+
+void digest_redis_keys_in_pieces(RedisLink& link, RedisReads& reads,
+                                 std::span<const std::string> keys, Store::Done<Inspection> done) {
+  if (keys.empty()) {
+    digest_redis_keys(link, reads, keys, std::move(done));
+  } else {
+    std::make_shared<PieceReading>(link, reads, keys, std::move(done))->read_pieces();
+  }
+}
+
+}  // namespace kvferry::convergence
