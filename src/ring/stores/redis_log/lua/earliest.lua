@@ -8,6 +8,8 @@ local function earliest(words)
   while words[at] and tostring(words[at]):lower() ~= 'fields' do at = at + 1 end
   for i = at + 2, #words, words[1]:lower() == 'hsetex' and 2 or 1 do
     local own = run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[i])[1] or K_PERSISTENT
+    -- In the millisecond of its expiry, a field has no time any more, but other commands still find it.
+    if own == K_ABSENT and run('HEXISTS', words[2], words[i]) == 1 then own = 1 end
     if own >= 0 and (time == K_PERSISTENT or own < time) then time = own end
   end
   return time < 2 ^ 53 and time
