@@ -153,6 +153,8 @@ def name_of(node) -> str:
 class ConvergingRing(Ring):
     """`kind` is a key of STORES. A store with the attribute `pool` is declared as that pool. A key set to None is left out."""
 
+    patience_seconds = PATIENCE_SECONDS
+
     def __init__(self, folder, io, racks=None, kind="redis", **keys):
         store, self.speaks_memcached = STORES[kind]
         keys = {"store": store, "data_store": self.speaks_memcached, **DEFAULT_KEYS, **keys}
@@ -240,7 +242,7 @@ class ConvergingRing(Ring):
     def wait(self, condition, what: str):
         """Polls slowly enough to leave the CPU to the nodes. A failure shows what each node reports."""
         try:
-            return wait_for(lambda: condition() or time.sleep(POLL_SECONDS), PATIENCE_SECONDS, what)
+            return wait_for(lambda: condition() or time.sleep(POLL_SECONDS), self.patience_seconds, what)
         except AssertionError as failure:
             raise AssertionError("\n".join([str(failure), *map(self._summary, self.running())])) from None
 

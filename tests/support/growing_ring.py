@@ -16,6 +16,8 @@ CLUSTER_PORT = 8105
 class GrowingRing(TrialRing):
     """`options` are further words for `ring init`. No node runs before start_all()."""
 
+    server_options = ()  # For the store "redis".
+
     def __init__(self, folder, io, store, places=THREE_HOSTS, options=()):
         super().__init__(folder, io, store, places=())
         self._plans = []
@@ -36,14 +38,14 @@ class GrowingRing(TrialRing):
             text = node.file.read_text()
             node.token = int(re.search(r"tokens: '(\d+)", text)[1])
             if self.kind == "redis":
-                node.store = RedisServer(node.home)
+                node.store = RedisServer(node.home, *self.server_options)
                 self._ends.callback(node.store.stop)
                 node.edit(re.search(r"servers: .*", text)[0], 'servers: ["%s:1"]' % node.store.address)
         self.nodes += nodes
         return nodes
 
     def operate(self, node, verb: str, *words) -> str:
-        done = run("ring", verb, "%s:%d" % (node.local_host, CONSOLE_PORT), *words, seconds=2 * PATIENCE_SECONDS)
+        done = run("ring", verb, "%s:%d" % (node.local_host, CONSOLE_PORT), *words, seconds=2 * self.patience_seconds)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 

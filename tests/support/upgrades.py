@@ -123,9 +123,9 @@ class Traffic:
         before = list(self.rounds)
         wait_for(lambda: self._failures or all(now > then + 1 for now, then in zip(self.rounds, before)), PATIENCE_SECONDS,
                  "every client makes progress")
-        self._raise_failure()
+        self.raise_failure()
 
-    def _raise_failure(self):
+    def raise_failure(self):
         if self._failures:
             raise self._failures[0]
 
@@ -139,4 +139,4 @@ class Traffic:
         if failure is None:
             for thread in self._threads:
                 thread.join(PATIENCE_SECONDS)
-            self._raise_failure()
+            self.raise_failure()

@@ -1,0 +1,104 @@
+"""If a large key cannot be copied, the other nodes keep serving, and `ring status` names the cause and a remedy that works."""
+
+import re
+import time
+from pathlib import Path
+
+from support.backlog import KEY, KEY_BYTES, MAXMEMORY, MEGABYTE, BacklogRing, ask_store, changes, console_of
+from support.managed_ring import server_program
+from support.mounts import with_folders
+from support.ring_backup import fails, succeeds
+from support.upgrades import Traffic
+
+HEALING = "the ring is healing"
+SHORTAGE = r"lacks ([\d.]+) MiB of memory for a second copy of the key '%s'" % KEY
+HOST_RESERVE_BYTES = 64 * MEGABYTE  # A node leaves this much of its host's memory free.
+
+
+def wait_status(ring, node, pattern: str):
+    """Returns the first run of `ring status` whose output matches."""
+    runs = []
+    try:
+        ring.wait(lambda: runs.append(ring.status(node)) or re.search(pattern, runs[-1].stdout), "the status has %r" % pattern)
+    except AssertionError as failure:
+        raise AssertionError("%s\n%s" % (failure, runs[-1].stdout)) from None
+    print(runs[-1].stdout)
+    return runs[-1]
+
+
+def go_through_a_shortage(ring, remedy: str, make_room):
+    """The ring has no room for a second copy of its large key until `make_room` adds as many bytes as it is given."""
+    leader, replaced, own = ring.start_all().fill_key("list").leader_first()
+    with ring.busy(own, changes("list")):
+        warning = wait_status(ring, leader, "warning: .*" + SHORTAGE)
+        assert warning.returncode == 0 and remedy in warning.stdout
+
+        assert re.search(SHORTAGE, fails("backup", console_of(leader), ring.folder / "ring.kvb"))
+        assert not list(ring.folder.glob("ring.kvb*"))
+        ring.wait_healed().wait_clean()
+
+        ring.replace(replaced)
+        failure = wait_status(ring, replaced, "blocked: .*" + SHORTAGE)
+        assert failure.returncode == 1 and remedy in failure.stdout
+        for node in ring.nodes:
+            ring.wait(lambda: HEALING not in ring.status(node).stdout, "no node says that the ring is healing")
+
+        # An operator rounds up, because the servers' memory varies with the load.
+        make_room(int(1.25 * MEGABYTE * float(re.search(SHORTAGE, failure.stdout)[1])))
+        ring.wait_healed().wait_clean()
+        ring.wait(lambda: not any(KEY in ring.status(node).stdout for node in ring.nodes), "the warning ends")
+        succeeds("backup", console_of(leader), ring.folder / "ring.kvb")
+    ring.wait_same_digests()
+
+
+def test_servers_that_are_not_managed_need_room_below_maxmemory(tmp_path, io):
+    def raise_limit(missing_bytes: int):
+        ring.maxmemory += missing_bytes
+        for node in ring.nodes:
+            ask_store(node, ("CONFIG", "SET", "maxmemory", ring.maxmemory))
+
+    with BacklogRing(tmp_path, io, "redis", maxmemory=MAXMEMORY) as ring:
+        go_through_a_shortage(ring, "raise maxmemory", raise_limit)
+
+
+def test_managed_servers_need_free_memory_in_their_hosts(tmp_path, io):
+    def set_available(added_bytes: int):
+        size = HOST_RESERVE_BYTES + KEY_BYTES // 2 + added_bytes
+        text = re.sub(r"(MemAvailable|MemFree):.*", r"\1: %d kB" % (size // 1024), Path("/proc/meminfo").read_text())
+        (tmp_path / "meminfo").write_text(text)
+
+    set_available(0)
+    prefix = with_folders({"/proc/meminfo": tmp_path / "meminfo"}, [])
+    with BacklogRing(tmp_path, io) as ring:
+        for node in ring.nodes:
+            node.prefix = prefix
+        go_through_a_shortage(ring, "host or container more memory", set_available)
+
+
+def test_status_names_memory_limit_if_a_copy_is_outrun_by_the_writes(tmp_path, io):
+    with BacklogRing(tmp_path, io, memory_limit="32mb") as ring:
+        leader, replaced, own = ring.start_all().fill_key("hash").leader_first()
+        with ring.busy(own, changes("hash")):
+            ring.erase(replaced)
+            with ring.copying_slowly(replaced):
+                with Traffic(lambda _: ring.overwrite(leader, MEGABYTE) or time.sleep(0.1)):
+                    assert HEALING not in wait_status(ring, replaced, "blocked: .*raise memory_limit").stdout
+            ring.wait_healed().wait_clean()
+        ring.wait_same_digests()
+
+
+def test_status_says_that_valkey_cannot_restore_a_stream_of_redis_8(tmp_path, io):
+    valkey = server_program("valkey9")
+    with BacklogRing(tmp_path, io, server="redis8") as ring:
+        _, replaced, own = ring.start_all().fill_key("stream", size=MEGABYTE // 8).leader_first()
+        with ring.busy(own, changes("stream")):
+            replaced.edit(ring.server_program, valkey)
+            ring.replace(replaced)
+            status = wait_status(ring, replaced, "cannot restore the key '%s', because its server, valkey" % KEY)
+            assert status.returncode == 1 and "the same product" in status.stdout
+            assert "room" not in status.stdout and HEALING not in status.stdout
+
+            replaced.edit(valkey, ring.server_program)
+            ring.replace(replaced)
+            ring.wait_healed().wait_clean()
+        ring.wait_same_digests()
