@@ -52,7 +52,7 @@ class JobQueue:
         self._name, self._folder = QUEUES[framework], folder
         self._variables = {"REDIS_URL": url, "JOB_LOG": str(self.job_log), **variables}
         self._program = clients.program_of(FOLDER / self._name, folder)
-        for name in ("jobs", "outcomes", "worker.log", "producer.log"):
+        for name in ("jobs", "jobs.seconds", "outcomes", "worker.log", "producer.log"):
             (folder / name).write_text("")
 
     def start_worker(self):
@@ -69,15 +69,24 @@ class JobQueue:
         self.start_worker()
         run_application(self._name, "check", **{**self._variables, "REDIS_URL": url})
 
-    def submit(self, count: int):
-        """Makes the producer enqueue that many jobs, one after the other, and does not wait for it."""
+    def submit(self, count: int, batch: int = 1):
+        """Makes the producer enqueue that many jobs, one batch after the other, and does not wait for it."""
         if not self._producer:
             with open(self._folder / "outcomes", "a") as outcomes, open(self._folder / "producer.log", "a") as log:
                 self._producer = subprocess.Popen([*self._program, "enqueue"], env={**os.environ, **self._variables},
                                                   stdin=subprocess.PIPE, stdout=outcomes, stderr=log, text=True)
-        self._producer.stdin.writelines("%d\n" % number for number in range(self.submitted, self.submitted + count))
+        numbers = list(map(str, range(self.submitted, self.submitted + count)))
+        self._producer.stdin.writelines(" ".join(numbers[first:first + batch]) + "\n" for first in range(0, count, batch))
         self._producer.stdin.flush()
         self.submitted += count
+
+    @contextlib.contextmanager
+    def slow_jobs(self, seconds: float):
+        """Makes each job that starts within the context take that long."""
+        file = self._folder / "jobs.seconds"
+        file.write_text("%f" % seconds)
+        yield
+        file.write_text("")
 
     def outcomes(self) -> list:
         return _whole_lines(self._folder / "outcomes")

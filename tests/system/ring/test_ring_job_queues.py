@@ -5,14 +5,17 @@ import time
 
 import pytest
 
+from support.backlog import BacklogRing
 from support.faulty_ring import FaultyRing, killed, store_emptied
 from support.frameworks import QUEUES, JobQueue, haproxy, url_of
 from support.job_queues import BACKLOG, POPPED_JOBS_MAX, drain, run_jobs_through, stores_are_equal
 from support.ports import free_port
 from support.sentinel_ring import SentinelRing
+from support.trial_ring import CLIENT_PORT, crashed
 
 JOBS, ROUNDS = (10000, 2) if os.environ.get("KVFERRY_SLOW") else (200, 1)
 FAULTS_PER_ROUND = 4
+WAITING_JOBS = int(os.environ.get("KVFERRY_BACKLOG_JOBS", 200_000 if os.environ.get("KVFERRY_SLOW") else 1000))
 # All connections go to the first node that accepts them, so that the test knows the clients' node.
 BALANCER = """
 listen ring
@@ -57,6 +60,34 @@ def test_no_acknowledged_job_is_lost(tmp_path, io, framework):
                 strike(killed, node, 3 * BACKLOG)
                 drain(queue, missing + POPPED_JOBS_MAX[framework])
         ring.wait(lambda: stores_are_equal(ring), "all stores hold the same data")
+
+
+@pytest.mark.parametrize("framework", ["bullmq", "sidekiq"])
+def test_a_replaced_node_is_healthy_before_the_backlog_is_gone(tmp_path, io, framework):
+    with BacklogRing(tmp_path, io) as ring:
+        ring.patience_seconds += WAITING_JOBS / 1000
+        leader, replaced, own = ring.start_all().leader_first()
+        with JobQueue(framework, tmp_path, "redis://%s:%d/0" % (own.peer_host, CLIENT_PORT)) as queue:
+            def wait_jobs():
+                goal = len(queue.runs()) + BACKLOG
+                queue.wait(lambda: len(queue.runs()) >= goal, "the worker runs jobs")
+
+            queue.submit(WAITING_JOBS, batch=500)
+            queue.wait_enqueued()
+            # The backlog outlasts the deadlines below, however fast the workers are.
+            with queue.slow_jobs(2 * ring.patience_seconds * POPPED_JOBS_MAX[framework] / WAITING_JOBS):
+                queue.start_worker()
+                wait_jobs()
+                ring.replace(replaced)
+                ring.wait_healthy().give_lead_to(leader)
+                print("%d of %d jobs wait when the ring is healthy" % (len(queue.missing()), WAITING_JOBS))
+                with crashed(ring, leader):
+                    wait_jobs()
+                ring.wait_healthy()
+                assert queue.missing()
+            drain(queue, 0)
+            assert sorted(queue.runs()) == sorted(queue.acknowledged()) == list(range(queue.submitted))
+        ring.wait_same_digests()
 
 
 def test_an_idle_rq_worker_with_the_guides_options_follows_a_failover(tmp_path, io):

@@ -4,6 +4,7 @@
 const assert = require('node:assert');
 const fs = require('node:fs');
 const readline = require('node:readline');
+const { setTimeout: sleep } = require('node:timers/promises');
 const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 
 const NAME = 'squares';
@@ -14,6 +15,10 @@ const options = { connection, ...JSON.parse(process.env.BULLMQ_OPTIONS ?? '{}') 
 function work() {
   const worker = new Worker(NAME, async (job) => {
     assert(Number.isInteger(job.data.number), 'no number');
+    const seconds = Number(fs.readFileSync(`${process.env.JOB_LOG}.seconds`, 'utf8'));
+    if (seconds > 0) {
+      await sleep(1000 * seconds);
+    }
     fs.appendFileSync(process.env.JOB_LOG, `${job.data.number}\n`);
     return job.data.number ** 2;
   }, options);
@@ -23,8 +28,11 @@ function work() {
 async function enqueue() {
   const queue = new Queue(NAME, options).on('error', console.error);
   for await (const line of readline.createInterface({ input: process.stdin })) {
-    await queue.add('square', { number: Number(line) }).then(
-      () => console.log('acknowledged', line), (error) => console.log('failed', line, error.message));
+    const numbers = line.split(' ').map(Number);
+    const jobs = numbers.map((number) => ({ name: 'square', data: { number } }));
+    await (jobs.length > 1 ? queue.addBulk(jobs) : queue.add('square', jobs[0].data)).then(
+      () => numbers.forEach((number) => console.log(`acknowledged ${number}`)),
+      (error) => numbers.forEach((number) => console.log(`failed ${number} ${error.message}`)));
   }
   await queue.close();
 }

@@ -16,6 +16,7 @@ class Record
   include Sidekiq::Worker
 
   def perform(number)
+    sleep File.read("#{ENV.fetch('JOB_LOG')}.seconds").to_f
     File.write(ENV.fetch('JOB_LOG'), "#{Integer(number)}\n", mode: 'a')
   end
 end
@@ -23,10 +24,11 @@ end
 def enqueue
   $stdout.sync = true
   $stdin.each_line do |line|
-    Record.perform_async(line.to_i)
-    puts "acknowledged #{line.to_i}"
+    numbers = line.split.map(&:to_i)
+    numbers.one? ? Record.perform_async(*numbers) : Sidekiq::Client.push_bulk('class' => Record, 'args' => numbers.zip)
+    puts(numbers.map { |number| "acknowledged #{number}" })
   rescue Redis::BaseError => e
-    puts "failed #{line.to_i} #{e.inspect}"
+    puts(numbers.map { |number| "failed #{number} #{e.inspect}" })
     sleep 0.1
   end
 end
