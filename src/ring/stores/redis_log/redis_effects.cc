@@ -128,7 +128,9 @@ bool needs_old_expiry(const redis::Command& command) noexcept {
 }
 
 bool needs_field_expiry(const redis::Command& command) noexcept {
-  return command.has(Trait::SetsFieldExpiry) || command.id == Id::Hpersist;
+  const redis::CommandId id = command.id;
+  return command.has(Trait::SetsFieldExpiry) || id == Id::Hpersist || id == Id::Copy ||
+         id == Id::Rename || id == Id::Renamenx;
 }
 
 bool is_counter(const redis::Command& command) noexcept {

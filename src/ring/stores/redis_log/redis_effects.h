@@ -33,7 +33,7 @@ void append_probe(std::string& out, RedisProbe probe, std::string_view key,
                   std::string_view field = {});
 /// Whether the effects of `command` depend on the expiry that its keys had before.
 bool needs_old_expiry(const redis::Command& command) noexcept;
-/// Whether its effect has another result once one of its hash fields has expired. Its key's old
+/// Whether its effect has another result once hash fields have expired. Its first key's old
 /// expiry is then the earliest of those, so that a follower that comes too late fetches the key.
 bool needs_field_expiry(const redis::Command& command) noexcept;
 /// Whether `command` returns the new value of its string, so that its effect is a SET.

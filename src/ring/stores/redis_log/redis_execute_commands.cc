@@ -309,7 +309,8 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
   request.probes_keys = request.is_understood && needs_old_expiry(*request.command) &&
                         !(skips_counter_probes_ && is_counter(*request.command));
   for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
-    if (link_.expires_fields && needs_field_expiry(*request.command)) {
+    if (link_.expires_fields && needs_field_expiry(*request.command) &&
+        use.name == words_of(request)[1]) {
       std::vector<std::string_view> probe = {"EVAL", fields_lua(), "0"};
       std::ranges::copy(words_of(request), std::back_inserter(probe));
       resp::append_request(probe, commands_.add());

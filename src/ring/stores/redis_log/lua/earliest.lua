@@ -1,10 +1,13 @@
 -- Returns the earliest expiry time of the hash and of the fields that `words` names; see needs_field_expiry(). It returns false
--- if Lua would round that time.
+-- if Lua would round that time. A command on the whole hash needs only that it exists, which it does as long as any one field.
 -- luacheck: read globals run, ignore 211/earliest
 
 local function earliest(words)
   local time, at = run('PEXPIRETIME', words[2]), 3
   if type(time) ~= 'number' then return false end
+  if words[1]:lower():byte() ~= ('h'):byte() then
+    words = {'', words[2], 'fields', 1, run('TYPE', words[2]).ok == 'hash' and run('HRANDFIELD', words[2]) or nil}
+  end
   while words[at] and tostring(words[at]):lower() ~= 'fields' do at = at + 1 end
   for i = at + 2, #words, words[1]:lower() == 'hsetex' and 2 or 1 do
     local own = run('HPEXPIRETIME', words[2], 'FIELDS', 1, words[i])[1] or K_PERSISTENT

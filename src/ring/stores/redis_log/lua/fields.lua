@@ -1,4 +1,4 @@
--- A script of its own, which precedes a command on the expiry of hash fields. ARGV has that command.
+-- A script of its own, which precedes a command that depends on the expiry of hash fields. ARGV has that command.
 -- luacheck: read globals earliest, ignore 211/run
 
 local run = redis.pcall

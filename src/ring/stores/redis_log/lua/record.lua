@@ -33,7 +33,7 @@ end
 local function record(words, size, before, probe, ...)
   if (probe == K_PROBE_CLOCK or probe == K_PROBE_ALL) and ('K_FIELD_COMMANDS'):find(' ' .. words[1]:lower() .. ' ', 1, true) then
     K_EARLIEST()
-    before = earliest(words)
+    if type(before) == 'table' then before[2] = earliest(words) else before = earliest(words) end
   end
   local reply = run(...)
   local shown, found = reply or false, -1

@@ -203,6 +203,11 @@ TEST_P(RedisEffectsOf, AFieldsRenewalNameTheEarliestExpiryThatTheyDependOn) {
       EXPECT_EQ(leader.effects[0].kind, Effect::Kind::Update);
       EXPECT_EQ(leader.effects[0].keys.at(0).expiry, 4'000'000'000'002);
     }
+    for (const char* const line : {"RENAME g z", "RENAMENX g z", "COPY g z"}) {
+      leader.lead({"DEL g z", "HSET g a 1", "HPEXPIREAT g 4000000000003 FIELDS 1 a"});
+      leader.lead_one(called(way, line));
+      EXPECT_EQ(leader.effects.at(0).keys.at(0).expiry, 4'000'000'000'003) << line;
+    }
   }
 }
 
