@@ -34,6 +34,7 @@ add_executable(convergence_sim_test
   workload.cc
   workload_compound.cc
   availability_test.cc
+  backlog_test.cc
   compound_test.cc
   convergence_sim_test.cc
   deferring_test.cc

@@ -139,6 +139,8 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.server.reorders = layout_.stores_reorder;
   machine.server.sync_time = layout_.sync_time;
   machine.server.piece_bytes = layout_.piece_bytes;
+  machine.server.piece_time = layout_.piece_time;
+  machine.server.split_chance = layout_.split_chance;
   machine.server.limits.is_nearly_full = layout_.are_stores_nearly_full;
   machine.server.clock_offset_ms =
       static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));

@@ -141,6 +141,11 @@ void FakeStore::await_fsync() {
   }
 }
 
+void FakeStore::stall(base::Micros duration) {
+  run_.trace("the store of " + server_.name + " STALLS");
+  fsync_end_ = last_execution_ = std::max(last_execution_, run_.now() + duration);
+}
+
 void FakeStore::execute_call(std::uint64_t id) {
   const auto found = calls_.find(id);
   if (found == calls_.end() || connection_ != Connection::Open || meets_damage(*found->second)) {
@@ -354,7 +359,7 @@ Written FakeStore::write_now(const OwnedWrite& write) {
   for (std::size_t i = 0; i < write.commands.size(); ++i) {
     Command command;
     if (!decode(write.commands[i], command) || command.keys.empty() ||
-        (server_.is_full && command.needs_memory())) {
+        (is_full() && command.needs_memory())) {
       staged_.clear();
       return {.outcome = StoreOutcome::Rejected,
               .replies = {std::string(kErrorReply)},
@@ -475,16 +480,20 @@ std::optional<std::string> FakeStore::replay_form(std::string_view command,
 }
 
 void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutcome> done) {
-  submit(stripes_of({&key, 1}), {&key, 1}, std::move(done), [this, key, item] {
+  std::uint64_t id = 0;
+  const bool is_staged = item.value.encoding == kStagedEncoding && decode(item.value.bytes, id);
+  if (is_staged) {
+    note_staging(key, id, true);
+  }
+  submit(stripes_of({&key, 1}), {&key, 1}, std::move(done), [this, key, item, is_staged, id] {
     Entry entry{.version = item.version, .expiry = item.expiry};
     std::string bytes = item.value.bytes;
-    if (std::uint64_t id = 0;
-        item.value.encoding == kStagedEncoding && decode(item.value.bytes, id)) {
+    if (is_staged) {
       run_.count("values installed from pieces");
       bytes = staged_values_[id].is_finished ? staged_values_[id].bytes : "";
       staged_values_.erase(id);
     }
-    if (item.is_present() && (server_.is_full || !decode(bytes, entry.content))) {
+    if (item.is_present() && (is_full() || !decode(bytes, entry.content))) {
       return StoreOutcome::Rejected;
     }
     replace(key, entry);
@@ -493,18 +502,28 @@ void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutc
 }
 
 void FakeStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
-  submit(stripes_of({&key, 1}), {}, delay_load(std::move(done)),
-         [this, key, cursor = std::optional<std::string>(terms.cursor)] {
-           if (key == server_.unreadable_key) {
-             has_met_damage_ = true;
-             loop_.after({}, [this] { measure(); });
-             return Loaded{StoreOutcome::Rejected, {.version = server_.image.entries[key].version}};
-           }
-           return load_now(key, cursor);
-         });
+  auto begin = [this, key, cursor = std::optional<std::string>(terms.cursor),
+                done = delay_load(std::move(done))]() mutable {
+    submit(stripes_of({&key, 1}), {}, std::move(done), [this, key, cursor] {
+      if (key == server_.unreadable_key) {
+        has_met_damage_ = true;
+        loop_.after({}, [this] { measure(); });
+        return Loaded{StoreOutcome::Rejected, {.version = server_.image.entries[key].version}};
+      }
+      return load_now(key, cursor);
+    });
+  };
+  const bool is_first = terms.cursor.value_or("").empty() || terms.cursor == kSnapshotCursor;
+  if (is_first || server_.piece_time.count() == 0) {
+    begin();
+  } else {
+    run_.count("slow pieces");
+    loop_.after(server_.piece_time, std::move(begin));
+  }
 }
 
 void FakeStore::stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) {
+  note_staging(key, piece.id, piece.kind == Piece::Kind::Discard);
   submit(stripes_of({&key, 1}), {}, std::move(done), [this, piece] { return stage_now(piece); });
 }
 

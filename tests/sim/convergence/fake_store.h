@@ -45,6 +45,8 @@ struct StoreLimits {
   bool is_nearly_full = false;
   std::uint64_t used_bytes = 0;  // The store only reports these two.
   std::uint64_t limit_bytes = 0;
+  /// Unless it is 0, the store is full above this size, with its snapshots and staged values.
+  std::uint64_t memory_bytes = 0;
   std::string fatal_key{};  // The work of a log that names it breaks the connection.
   std::string slow_key{};   // A leader's work that names it takes `slow_time`.
   base::Millis slow_time{};
@@ -65,6 +67,8 @@ struct StoreServer {
   bool has_databases = false;
   base::Micros fsync_time{};    // Each save and each work that writes takes this much longer.
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
+  base::Micros piece_time{};    // Reading each piece after the first takes this much longer.
+  double split_chance = 0;      // That a Move has one effect for each key, and not one for both.
   double stall_chance = 0;      // Of each call, and again of its reply.
   /// Unless it is 0, a leader's work is reported before an fsync that takes about this long.
   base::Micros sync_time{};
@@ -83,6 +87,7 @@ struct StoreServer {
   /// Returns the entry as a client would see it at the true time `unix_ms`.
   Entry find(const std::string& key, std::int64_t unix_ms) const;
   Entry at_time(const Entry& entry, std::int64_t unix_ms) const;
+  std::uint64_t data_bytes() const;
 };
 
 class StoreObserver {
@@ -109,6 +114,11 @@ class FakeStore final : public Store {
   void measure();
   /// Finds any damage, as a pass over all checksums does.
   void verify();
+  /// Executes no further call for this time.
+  void stall(base::Micros duration);
+  /// The size of all snapshots and staged values.
+  std::uint64_t temporary_bytes() const;
+  bool is_staging() const noexcept { return !staging_.empty(); }
 
   void open(StoreListener& listener) override;
   void inspect(std::span<const std::string> keys, Detail detail, Done<Inspection> done) override;
@@ -210,9 +220,12 @@ class FakeStore final : public Store {
   void list_segment(std::uint32_t segment, Done<Listing> done);
   Loaded load_now(const std::string& key, const std::optional<std::string>& cursor);
   StoreOutcome stage_now(const Piece& piece);
+  void note_staging(const std::string& key, std::uint64_t id, bool has_ended);
   Written write_now(const OwnedWrite& write);
 
   // These apply the StoreLimits.
+  std::uint64_t used_bytes() const;
+  bool is_full() const;
   void slow_down(const LogWork& work, std::span<const std::string> keys);
   void watch_slow_work(base::SteadyTime end);
   /// Returns whether the keys have broken the connection.
@@ -252,13 +265,16 @@ class FakeStore final : public Store {
   std::map<std::string, Entry> staged_;
   std::optional<Unsynced> unsynced_;
   std::optional<base::SteadyTime> lost_unsynced_at_;
-  std::vector<Entry> snapshots_;
+  std::map<std::uint32_t, Entry> snapshots_;
+  std::uint32_t last_snapshot_ = 0;
   struct StagedValue {
     std::string bytes{};
     std::uint32_t pieces = 0;
     bool is_finished = false;
   };
   std::map<std::uint64_t, StagedValue> staged_values_;
+  /// For each key, the id of the value that the engine has begun to stage and has not ended.
+  std::map<std::string, std::uint64_t> staging_;
   base::SteadyTime last_execution_;
   base::SteadyTime fsync_end_;
   base::SteadyTime slow_deadline_;  // The connection times out if slow work lasts beyond it.

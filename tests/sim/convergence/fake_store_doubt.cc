@@ -13,6 +13,10 @@ void FakeStore::measure() {
         .item_bytes_max = server_.limits.item_bytes_max,
         .is_damaged = has_met_damage_,
         .has_expiring_keys = server_.has_expiring_keys};
+    if (server_.limits.memory_bytes != 0) {
+      figures.bytes = used_bytes();
+      figures.limit_bytes = server_.limits.memory_bytes;
+    }
     if (server_.follows_wall_clock) {
       figures.clock_lead_ms = server_.clock_offset_ms;
     }

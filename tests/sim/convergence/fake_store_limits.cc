@@ -12,6 +12,23 @@ constexpr base::Millis kStoreTimeout{5'000};
 
 }  // namespace
 
+std::uint64_t StoreServer::data_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const auto& [key, entry] : image.entries) {
+    bytes += entry.is_present() ? encode(entry.content).size() : 0;
+  }
+  return bytes;
+}
+
+std::uint64_t FakeStore::used_bytes() const {
+  return server_.data_bytes() + temporary_bytes();
+}
+
+bool FakeStore::is_full() const {
+  const std::uint64_t limit = server_.limits.memory_bytes;
+  return server_.is_full || (limit != 0 && used_bytes() > limit);
+}
+
 void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys) {
   const StoreLimits& limits = server_.limits;
   if (limits.slow_key.empty() || std::ranges::count(keys, limits.slow_key) == 0) {

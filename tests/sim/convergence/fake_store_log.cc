@@ -6,6 +6,7 @@
 #include "core/base/check.h"
 #include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/replica/replay_plan.h"
+#include "ring/model/node_state.h"
 #include "tests/sim/convergence/describe.h"
 #include "tests/sim/convergence/fake_store.h"
 
@@ -36,6 +37,17 @@ void append_effect(std::string& effects, Command command, const Execution& execu
   const std::string bytes = effect.kind == Effect::Kind::Opaque ? "" : encode(command);
   effect.command = bytes;
   Encoder(effects).put(effect);
+}
+
+/// Describes a move between two keys as a pop from the first and an append to the second.
+void append_split_effects(std::string& effects, const Command& move, const Execution& execution) {
+  append_effect(effects, {.kind = Command::Kind::Pop, .keys = {move.keys.front()}},
+                {.before = {execution.before.front()}});
+  Command push = move;
+  push.kind = Command::Kind::Append;
+  push.keys = {move.keys.back()};
+  push.element = execution.after.back().content.elements.back();
+  append_effect(effects, push, {.before = {execution.before.back()}});
 }
 
 /// A request that is no part of a transaction forms one by itself.
@@ -134,7 +146,7 @@ bool FakeStore::changes_keys(const LogWork& work) {
 }
 
 LogExecuted FakeStore::execute_now(const LogWork& work) {
-  if (server_.is_full && !work.is_forced && changes_keys(work)) {
+  if (is_full() && !work.is_forced && changes_keys(work)) {
     return {.outcome = StoreOutcome::Rejected, .is_full = true};
   }
   LogExecuted executed{.outcome = StoreOutcome::Done};
@@ -142,7 +154,7 @@ LogExecuted FakeStore::execute_now(const LogWork& work) {
     executed.steps.emplace_back();
     for (const std::vector<LogRequest>& parts : transactions_in(step.bytes)) {
       const bool is_refused = std::ranges::any_of(parts, [&](const LogRequest& part) {
-        return needs_memory(part) && (server_.is_full || is_too_large(part.command, work));
+        return needs_memory(part) && (is_full() || is_too_large(part.command, work));
       });
       for (const LogRequest& request : parts) {
         KVF_CHECK(request.kind == LogRequest::Kind::Read ||
@@ -165,7 +177,7 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
   if (!decode(request.command, command) ||
       !std::ranges::equal(command.keys | std::views::take(request.keys.size()), request.keys) ||
       command.is_read() != (request.kind == LogRequest::Kind::Read) || is_refused) {
-    executed.is_full = server_.is_full;
+    executed.is_full = is_full();
     Encoder(step.replies).put(kErrorReply);
     return;
   }
@@ -179,7 +191,13 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
   if (command.is_blocking() && std::ranges::any_of(executed.steps, has_effects)) {
     run_.count("pops in the batch of another write");
   }
-  append_effect(step.effects, command, execution);
+  if (command.kind == Command::Kind::Move && command.keys.size() == 2 &&
+      run_.chance(server_.split_chance)) {
+    run_.count("moves with one effect for each key");
+    append_split_effects(step.effects, command, execution);
+  } else {
+    append_effect(step.effects, command, execution);
+  }
   for (std::size_t i = 0; i < command.keys.size(); ++i) {
     if (command.writes(i)) {
       staged(command.keys[i]).version = version;
@@ -198,7 +216,7 @@ LogApplied FakeStore::apply_now(const LogWork& work) {
     server_.image.hard_state.erase(work.slot);
     return {.outcome = StoreOutcome::Done};
   }
-  if (server_.is_full && changes_keys(work) && !(work.is_forced && server_.can_exceed_limit)) {
+  if (is_full() && changes_keys(work) && !(work.is_forced && server_.can_exceed_limit)) {
     return {.outcome = StoreOutcome::Rejected};
   }
   // Not every kind of store keeps the deadline.

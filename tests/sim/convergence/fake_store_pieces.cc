@@ -18,13 +18,13 @@ Loaded FakeStore::load_now(const std::string& key, const std::optional<std::stri
   FakeCursor at;
   if (cursor == kSnapshotCursor) {
     run_.count("snapshots of large values");
-    snapshots_.push_back(find(key));
-    at.snapshot = static_cast<std::uint32_t>(snapshots_.size());
+    at.snapshot = ++last_snapshot_;
+    snapshots_[at.snapshot] = find(key);
   } else if (!cursor.value_or("").empty() &&
-             (!decode(*cursor, at) || at.snapshot > snapshots_.size())) {
+             (!decode(*cursor, at) || (at.snapshot != 0 && !snapshots_.contains(at.snapshot)))) {
     return {.outcome = StoreOutcome::Rejected};
   }
-  const Entry entry = at.snapshot == 0 ? find(key) : snapshots_[at.snapshot - 1];
+  const Entry entry = at.snapshot == 0 ? find(key) : snapshots_[at.snapshot];
   Loaded loaded{.outcome = StoreOutcome::Done,
                 .item = {.version = entry.version, .expiry = entry.expiry}};
   if (entry.is_present()) {
@@ -35,12 +35,36 @@ Loaded FakeStore::load_now(const std::string& key, const std::optional<std::stri
     at.offset += static_cast<std::uint32_t>(size);
     loaded.cursor = at.offset < bytes.size() ? encode(at) : "";
   }
+  if (loaded.cursor.empty()) {
+    snapshots_.erase(at.snapshot);
+  }
   return loaded;
+}
+
+/// It follows the engine's calls, because the store may execute them in another order.
+void FakeStore::note_staging(const std::string& key, std::uint64_t id, bool has_ended) {
+  const bool is_only = staging_.try_emplace(key, id).first->second == id;
+  if (is_only && has_ended) {
+    staging_.erase(key);
+  } else if (!is_only && !has_ended && server_.limits.memory_bytes != 0) {
+    run_.fail(server_.name + " stages two values of " + key + " at once");
+  }
+}
+
+std::uint64_t FakeStore::temporary_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const auto& [number, entry] : snapshots_) {
+    bytes += encode(entry.content).size();
+  }
+  for (const auto& [id, value] : staged_values_) {
+    bytes += value.bytes.size();
+  }
+  return bytes;
 }
 
 StoreOutcome FakeStore::stage_now(const Piece& piece) {
   StagedValue& value = staged_values_[piece.id];
-  if (piece.kind == Piece::Kind::Discard || server_.is_full || piece.index != value.pieces) {
+  if (piece.kind == Piece::Kind::Discard || is_full() || piece.index != value.pieces) {
     staged_values_.erase(piece.id);
     return piece.kind == Piece::Kind::Discard ? StoreOutcome::Done : StoreOutcome::Rejected;
   }

@@ -22,6 +22,8 @@ using ring::Consistency;
 constexpr Millis kDuelLength{500};
 constexpr Millis kDurableSyncTime{3};
 constexpr std::uint64_t kSeedsPerNearlyFullRing = 5;
+constexpr std::uint64_t kSeedsPerSlowCopy = 3;
+constexpr Millis kSlowPieceTime{15};
 
 void shrink_some_limits(Run& run, LogTuning& tuning) {
   for (std::size_t* const bytes :
@@ -117,7 +119,7 @@ class RandomRun {
       stage_compound_requests();
     }
     simulation_.probe();
-    simulation_.stop_all();
+    finish();
   }
 
   /// The operator makes one mistake, at any moment of a period with the usual faults.
@@ -145,7 +147,7 @@ class RandomRun {
       check_lists(run_, cluster_);
     }
     simulation_.probe();
-    simulation_.stop_all();
+    finish();
   }
 
   /// One host gets a store of another history, amid the faults that lose no data.
@@ -174,7 +176,7 @@ class RandomRun {
       check_lists(run_, cluster_);
     }
     simulation_.probe();
-    simulation_.stop_all();
+    finish();
   }
 
   /// One store goes wrong in a way that only its own node can notice, most often the leader's.
@@ -228,7 +230,7 @@ class RandomRun {
     }
     simulation_.settle();
     simulation_.probe();
-    simulation_.stop_all();
+    finish();
   }
 
   /// Disks are slow, clocks make small steps and flushes fail, amid the faults that lose no data.
@@ -258,7 +260,7 @@ class RandomRun {
       }
     }
     simulation_.probe();
-    simulation_.stop_all();
+    finish();
   }
 
   void play_change(Fault change) {
@@ -297,7 +299,7 @@ class RandomRun {
     }
     simulation_.start_all();
     simulation_.settle();
-    simulation_.stop_all();
+    finish();
   }
 
   void play_sites() {
@@ -338,10 +340,15 @@ class RandomRun {
     }
     simulation_.start_all();
     simulation_.settle();
-    simulation_.stop_all();
+    finish();
   }
 
  private:
+  void finish() {
+    simulation_.await_cleanup();
+    simulation_.stop_all();
+  }
+
   void count_stage_of_change() {
     std::string_view stage = "deaths before or after the change";
     for (const Machine* const machine : cluster_.members()) {
@@ -670,6 +677,10 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
   Run run(seed, statistics);
   Layout layout = random_layout(run, removed, protocols);
   layout.are_stores_nearly_full = seed % kSeedsPerNearlyFullRing == 0;
+  if (seed % kSeedsPerSlowCopy == 1) {
+    layout.piece_time = kSlowPieceTime;
+    layout.split_chance = 0.5;
+  }
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play(protocols);
   return run.violation();

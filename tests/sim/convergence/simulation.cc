@@ -11,6 +11,7 @@ namespace kvferry::convergence::sim {
 namespace {
 
 constexpr base::Seconds kAwaitMax{30};
+constexpr base::Seconds kCleanupTimeMax{3};
 constexpr int kRoundsToAgree = 3;
 constexpr std::uint64_t kEntriesBehindMax = 2;
 constexpr base::Millis kAgreementPollInterval{100};
@@ -276,6 +277,19 @@ void Simulation::await_purge() {
       });
     });
   });
+}
+
+void Simulation::await_cleanup() {
+  const base::SteadyTime deadline = run_.now() + kCleanupTimeMax;
+  for (const Machine* const machine : cluster_.members()) {
+    while (!run_.has_failed() && machine->process != nullptr &&
+           machine->process->store().temporary_bytes() != 0) {
+      if (run_.now() >= deadline) {
+        run_.fail("a snapshot or a staged value remains in the store of " + machine->node.name);
+      }
+      run_.world().run_for(kAgreementPollInterval);
+    }
+  }
 }
 
 }  // namespace kvferry::convergence::sim

@@ -41,6 +41,8 @@ class Simulation {
   void probe();
   /// Requires that every tombstone is purged.
   void await_purge();
+  /// Requires that all stores soon have no snapshot and no staged value.
+  void await_cleanup();
 
  private:
   void note_fetch(const Transmission& message);
