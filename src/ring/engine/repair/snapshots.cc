@@ -37,10 +37,13 @@ void Snapshots::release(NodeId receiver, std::optional<std::string_view> key) {
   });
 }
 
+/// A newcomer copies before it is a member, and so does not count as up. A member that has just
+/// restarted may not either. Such a receiver keeps its snapshots for as long as it keeps asking.
 void Snapshots::tick() {
   release_if([this](const Snapshot& one) {
-    return !node_.peers.is_up(one.receiver) ||
-           node_.environment.now() - one.asked_at > node_.settings.repair_timeout;
+    const base::Millis silence_max = node_.peers.is_up(one.receiver) ? node_.settings.repair_timeout
+                                                                     : node_.settings.local_timeout;
+    return node_.environment.now() - one.asked_at > silence_max;
   });
 }
 
