@@ -4,6 +4,7 @@
 #include <array>
 #include <iostream>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,8 +25,11 @@ constexpr Millis kRequestInterval{20};
 constexpr Millis kMeasureInterval{250};
 constexpr std::size_t kOpenRequestsMax = 12;
 constexpr std::size_t kBacklogPieceBytes = 16;
-/// It holds about ten entries, which is fewer than the clients write during one copy.
-constexpr std::size_t kSmallTailBytes = 4'000;
+/// A simulated reply has whole values. This makes the effects the larger part of an entry.
+constexpr std::size_t kNoteBytes = 1'000;
+/// It holds about five entries, which is fewer than the clients write during one copy.
+constexpr std::size_t kSmallTailBytes = 8'000;
+constexpr std::size_t kAmpleKeptBytes = 10'000'000;
 
 enum class Event : std::uint8_t {
   // The leader and one follower stay intact during these, so all their requests must succeed.
@@ -43,12 +47,28 @@ constexpr std::array<std::string_view, 8> kEventNames = {
     "absences",       "replacements",    "receivers killed",     "backups",
     "sources killed", "leaders stalled", "leaders' stores dead", "new members"};
 
-Layout backlog_layout(Run& run) {
+/// The stores' memory, relative to the data.
+struct Memory {
+  unsigned used_percent = 0;
+  std::optional<unsigned> spare_percent{};  // It is set for a managed store.
+};
+constexpr Memory kAmpleHost{75, 120};
+constexpr Memory kAmpleLimit{30};
+constexpr Memory kSmallHost{75, 20};
+constexpr Memory kSmallLimit{75};
+
+Layout backlog_layout(Run& run, std::size_t kept_bytes) {
   Layout layout{.piece_bytes = kBacklogPieceBytes,
                 .piece_time = Millis(run.one_of({15, 25})),
                 .split_chance = run.one_of({1.0, 1.0, 0.5, 0.0}),
+                .note_bytes = kNoteBytes,
                 .stores_reorder = run.chance(0.5)};
   layout.settings.log.tail_bytes_max = kSmallTailBytes;
+  layout.settings.log.window_bytes_max = kSmallTailBytes / 4;
+  layout.settings.log.kept_bytes_max = kept_bytes;
+  // A snapshot must end with its copy, long before its source gives up on a silent receiver.
+  layout.settings.repair_timeout = Millis(5'000);
+  layout.settings.purge_delay = Millis(10'000);
   return layout;
 }
 
@@ -63,18 +83,25 @@ class Backlog : public LogStage {
     data_bytes_ = node(0).server.data_bytes();
   }
 
-  /// Gives each store a limit of which the data takes this share.
-  void limit_memory(unsigned used_percent) {
-    limits_.memory_bytes = data_bytes_ * 100 / used_percent;
+  void set_memory(const Memory& memory) {
+    limits_ = {.memory_bytes = data_bytes_ * 100 / memory.used_percent};
+    if (memory.spare_percent) {
+      limits_.spare_bytes = data_bytes_ * *memory.spare_percent / 100;
+    }
     apply_limits();
   }
 
-  void begin_load() {
+  void begin_load(const Memory& memory) {
+    set_memory(memory);
     is_loaded_ = true;
     send_next();
     measure_stores();
     run_for(Millis(100));
   }
+
+  void reduce_load() { interval_ *= 20; }
+  /// It takes effect when the follower next starts.
+  void downgrade_follower() { follower_.protocol = kTransferProtocol - 1; }
 
   /// Returns when the event is over, and only the healing remains.
   void cause(Event event) {
@@ -82,9 +109,8 @@ class Backlog : public LogStage {
     may_requests_fail_ = event >= Event::SourceKilled;
     switch (event) {
       case Event::Absence:
-        // The leader keeps the entries for a short absence, but not for the longer one.
         return inject(run.one_of({Fault::NodeRestart, Fault::Isolation, Fault::Freeze}), follower_,
-                      Millis(run.one_of({600, 600, 6'000})));
+                      Millis(1'500));
       case Event::Replacement:
         return inject(Fault::Replacement, follower_, Millis(300));
       case Event::ReceiverKilled:
@@ -103,12 +129,40 @@ class Backlog : public LogStage {
         return inject(run.one_of({Fault::StoreRestartIntact, Fault::StoreRestartEmpty}), node(0),
                       Millis(500));
       case Event::NewMember:
-        return inject(run.one_of({Fault::Join, Fault::NewRack}), follower_, {});
+        inject(run.one_of({Fault::Join, Fault::NewRack}), follower_, {});
+        simulation.await_serving();
+        if (statistics["reads of a freed snapshot"] != 0) {
+          run.fail("a source has freed a snapshot that the new member was reading");
+        }
     }
   }
 
-  /// Requires that the ring heals under the load, and stays so. Returns the first violation.
-  std::string heal() {
+  /// Requires that all nodes report a lasting obstacle with these words.
+  void await_obstacle(const std::string& words) {
+    simulation.await("the report of \"" + words + "\"", [&] {
+      return std::ranges::all_of(cluster.members(), [&](const Machine* machine) {
+        const Report report = machine->engine()->report();
+        return report.blocked_by.find(words) != std::string::npos && !report.is_block_passing;
+      });
+    });
+  }
+
+  /// No follower can repeat the first write, so the second waits until one has fetched the key.
+  void write_opaquely() {
+    may_requests_fail_ = true;
+    const Clients::Request* request = &send(0, Kind::AppendOpaque);
+    await("an answer", [&] { return !request->is_open(); });
+    request = &send(0, Kind::Set, "c");
+    await("a commit after an opaque write", [&] {
+      if (!request->is_open() && !request->has_succeeded()) {
+        request = &send(0, Kind::Set, "c");
+      }
+      return request->has_succeeded();
+    });
+  }
+
+  /// Requires that the ring heals under the load, and stays so.
+  void heal() {
     simulation.await_serving();
     simulation.await_cleanup();
     const std::uint64_t copies = log_copies();
@@ -123,7 +177,6 @@ class Backlog : public LogStage {
     }
     review_requests();
     simulation.stop_all();
-    return run.violation();
   }
 
  private:
@@ -162,7 +215,7 @@ class Backlog : public LogStage {
     if (!is_loaded_) {
       return;
     }
-    run.world().after(kRequestInterval, [this] { send_next(); });
+    run.world().after(interval_, [this] { send_next(); });
     review_requests();
     if (open_.size() >= kOpenRequestsMax) {
       return;
@@ -243,6 +296,7 @@ class Backlog : public LogStage {
   std::size_t elements_ = 0;  // Of a and b together.
   std::uint64_t data_bytes_ = 0;
   StoreLimits limits_;
+  Millis interval_ = kRequestInterval;
   bool is_loaded_ = false;
   bool may_requests_fail_ = false;
   std::size_t moves_ = 0;
@@ -253,37 +307,104 @@ class Backlog : public LogStage {
   std::uint64_t pages_ = 0;
 };
 
-std::string run_backlog(std::uint64_t seed, Statistics& statistics) {
-  Run choices(seed, statistics);
-  const Layout layout = backlog_layout(choices);
-  Backlog backlog(choices.world().random(), layout);
-  backlog.limit_memory(choices.one_of({75U, 20U}));
-  backlog.begin_load();
-  backlog.cause(static_cast<Event>(choices.below(kEventNames.size())));
-  const std::string violation = backlog.heal();
-  for (const auto& [event, count] : backlog.statistics) {
-    statistics[event] += count;
+using Script = void (*)(Backlog&);
+
+void heal_after_any_event(Backlog& ring) {
+  ring.begin_load(ring.run.one_of({kAmpleHost, kAmpleHost, kAmpleLimit}));
+  const auto event = static_cast<Event>(ring.run.below(kEventNames.size()));
+  // An earlier protocol cannot fetch two keys at one instant, so it needs split moves.
+  if (event == Event::Replacement && ring.cluster.layout().split_chance == 1 &&
+      ring.run.chance(0.3)) {
+    ring.downgrade_follower();
   }
-  return violation;
+  ring.cause(event);
 }
 
-class BacklogSim : public ::testing::TestWithParam<std::uint64_t> {};
+void lack_room(Backlog& ring) {
+  const bool is_managed = ring.run.chance(0.5);
+  ring.begin_load(is_managed ? kSmallHost : kSmallLimit);
+  ring.cause(ring.run.one_of({Event::Absence, Event::Replacement}));
+  ring.await_obstacle("; add memory");
+  ring.run_for(Millis(1'000));
+  ring.await_obstacle("lacks memory for a second copy of the key '{0}");
+  ring.set_memory(is_managed ? kAmpleHost : kAmpleLimit);
+}
+
+void commit_without_room(Backlog& ring) {
+  ring.begin_load(kSmallHost);
+  ring.write_opaquely();
+  ring.set_memory(kAmpleHost);
+}
+
+void outrun_the_copy(Backlog& ring) {
+  ring.begin_load(kAmpleHost);
+  ring.cause(ring.run.one_of({Event::Absence, Event::Replacement}));
+  ring.await_obstacle("raise memory_limit on all nodes, or reduce the writes");
+  // The pauses double, so at most four copies of the two keys begin in this time.
+  constexpr std::uint64_t kSnapshotsMax = 8;
+  const std::uint64_t before = ring.statistics["snapshots of large values"];
+  ring.run_for(Millis(4'000));
+  const std::uint64_t taken = ring.statistics["snapshots of large values"] - before;
+  if (taken > kSnapshotsMax) {
+    ring.run.fail("a copy that keeps failing takes " + std::to_string(taken) + " snapshots");
+  }
+  ring.reduce_load();
+}
+
+std::string run_backlog(std::uint64_t seed, Script script, std::size_t kept_bytes,
+                        Statistics& statistics) {
+  Run choices(seed, statistics);
+  const Layout layout = backlog_layout(choices, kept_bytes);
+  Backlog ring(choices.world().random(), layout);
+  script(ring);
+  ring.heal();
+  for (const auto& [event, count] : ring.statistics) {
+    statistics[event] += count;
+  }
+  return ring.run.violation();
+}
+
+class BacklogSim : public ::testing::TestWithParam<std::uint64_t> {
+ protected:
+  /// Runs one seed in `stride`, and requires that the events happen.
+  static void run_all(Script script, std::uint64_t stride,
+                      const std::vector<std::string_view>& events,
+                      std::size_t kept_bytes = kAmpleKeptBytes) {
+    constexpr std::uint64_t kSeedsForAllEvents = 100;
+    Statistics statistics;
+    const std::uint64_t passed = kvferry::sim::run_seeds(GetParam(), [&](std::uint64_t seed) {
+      if (seed % stride == 0) {
+        EXPECT_EQ(run_backlog(seed, script, kept_bytes, statistics), "");
+      }
+    });
+    for (const std::string_view event : events) {
+      std::cout << "  " << event << ": " << statistics[event] << "\n";
+      EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
+    }
+  }
+};
 INSTANTIATE_TEST_SUITE_P(Shards, BacklogSim,
                          ::testing::Range(std::uint64_t{0}, kvferry::sim::kShards));
 
+constexpr std::uint64_t kRareStride = 11;
+
 TEST_P(BacklogSim, HealsWhileTheLoadGoesOn) {
-  constexpr std::uint64_t kSeedsForAllEvents = 100;
-  Statistics statistics;
-  const std::uint64_t passed = kvferry::sim::run_seeds(
-      GetParam(), [&](std::uint64_t seed) { EXPECT_EQ(run_backlog(seed, statistics), ""); });
   std::vector<std::string_view> events(kEventNames.begin(), kEventNames.end());
-  events.insert(events.end(), {"log copies", "moves with one effect for each key", "slow pieces",
-                               "snapshots of large values", "values installed from pieces"});
-  std::cout << passed << " seeds have passed, with these events:\n";
-  for (const std::string_view event : events) {
-    std::cout << "  " << event << ": " << statistics[event] << "\n";
-    EXPECT_TRUE(passed < kSeedsForAllEvents || statistics[event] > 0) << event;
-  }
+  events.insert(events.end(), {"joint snapshots", "moves with one effect for each key",
+                               "snapshots released", "values installed from pieces"});
+  run_all(heal_after_any_event, 1, events);
+}
+
+TEST_P(BacklogSim, ServesWithoutRoomForACopyAndHealsOnceThereIsSome) {
+  run_all(lack_room, kRareStride, {"snapshots refused"});
+}
+
+TEST_P(BacklogSim, NeverRefusesAFetchThatCommitsWaitFor) {
+  run_all(commit_without_room, kRareStride, {"snapshots forced"});
+}
+
+TEST_P(BacklogSim, BacksOffWhileTheWritesOutrunItsCopyAndHealsOnceTheyDrop) {
+  run_all(outrun_the_copy, kRareStride, {"snapshots released"}, kSmallTailBytes);
 }
 
 }  // namespace

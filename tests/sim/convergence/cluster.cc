@@ -49,7 +49,10 @@ Settings fast_settings() {
                   .handover_delay = Millis(300),
                   .pause_max = Millis(40),
                   .stall_timeout = Millis(100),
-                  .resubmit_interval = Millis(60)};
+                  .resubmit_interval = Millis(60),
+                  .kept_silence_max = Millis(1'000),
+                  .copy_pause_min = Millis(250),
+                  .copy_pause_max = Millis(2'000)};
   return settings;
 }
 
@@ -141,6 +144,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
   machine.server.piece_bytes = layout_.piece_bytes;
   machine.server.piece_time = layout_.piece_time;
   machine.server.split_chance = layout_.split_chance;
+  machine.server.note_bytes = layout_.note_bytes;
   machine.server.limits.is_nearly_full = layout_.are_stores_nearly_full;
   machine.server.clock_offset_ms =
       static_cast<std::int64_t>(run_.below(kStoreClockErrorMax.count()));

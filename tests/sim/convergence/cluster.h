@@ -22,9 +22,10 @@ struct Layout {
   Settings settings = fast_settings();
   /// Records and the node's state survive a restart of the node, as they do in Redis.
   bool keeps_records = true;
-  std::size_t piece_bytes = 0;  // These three are as in StoreServer.
+  std::size_t piece_bytes = 0;  // These four are as in StoreServer.
   base::Micros piece_time{};
   double split_chance = 0;
+  std::size_t note_bytes = 0;
   bool stores_reorder = false;
   base::Micros sync_time{};             // As in StoreServer.
   std::size_t members_max = 6;          // No node joins a ring of this size.

@@ -244,6 +244,8 @@ void FakeStore::try_to_open() {
     loop_.after(run_.up_to(kReopenDelayMax), [this] { try_to_open(); });
     return;
   }
+  snapshots_.clear();
+  staged_values_.clear();
   prepare_opening();
   connection_ = Connection::Open;
   const StoreImage& image = server_.image;
@@ -501,17 +503,31 @@ void FakeStore::install(const std::string& key, const Item& item, Done<StoreOutc
   });
 }
 
+void FakeStore::load_snapshots(std::vector<std::string> keys, bool is_urgent,
+                               WaveDone<Loaded> done) {
+  run_.count("joint snapshots");
+  const std::size_t count = keys.size();
+  const auto wave = OpenWave<Loaded>::start(count, std::move(done));
+  Done<std::vector<Loaded>> on_loaded = [wave, count](std::vector<Loaded>&& all) {
+    all.resize(count);  // A failed call has no results.
+    for (std::size_t i = 0; i < count; ++i) {
+      wave->part_for(i)(std::move(all[i]));
+    }
+  };
+  submit(stripes_of(keys), {}, std::move(on_loaded), [this, keys, is_urgent] {
+    std::vector<Loaded> all;
+    for (const std::string& key : keys) {
+      all.push_back(load_now(key, std::string(kSnapshotCursor), is_urgent));
+    }
+    return all;
+  });
+}
+
 void FakeStore::load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) {
   auto begin = [this, key, cursor = std::optional<std::string>(terms.cursor),
-                done = delay_load(std::move(done))]() mutable {
-    submit(stripes_of({&key, 1}), {}, std::move(done), [this, key, cursor] {
-      if (key == server_.unreadable_key) {
-        has_met_damage_ = true;
-        loop_.after({}, [this] { measure(); });
-        return Loaded{StoreOutcome::Rejected, {.version = server_.image.entries[key].version}};
-      }
-      return load_now(key, cursor);
-    });
+                is_urgent = terms.is_urgent, done = delay_load(std::move(done))]() mutable {
+    submit(stripes_of({&key, 1}), {}, std::move(done),
+           [this, key, cursor, is_urgent] { return load_now(key, cursor, is_urgent); });
   };
   const bool is_first = terms.cursor.value_or("").empty() || terms.cursor == kSnapshotCursor;
   if (is_first || server_.piece_time.count() == 0) {

@@ -47,6 +47,8 @@ struct StoreLimits {
   std::uint64_t limit_bytes = 0;
   /// Unless it is 0, the store is full above this size, with its snapshots and staged values.
   std::uint64_t memory_bytes = 0;
+  /// If it is set, the store is managed, and those temporary values count against this instead.
+  std::optional<std::uint64_t> spare_bytes{};
   std::string fatal_key{};  // The work of a log that names it breaks the connection.
   std::string slow_key{};   // A leader's work that names it takes `slow_time`.
   base::Millis slow_time{};
@@ -69,6 +71,7 @@ struct StoreServer {
   std::size_t piece_bytes = 0;  // A larger value is copied in pieces, unless it is 0.
   base::Micros piece_time{};    // Reading each piece after the first takes this much longer.
   double split_chance = 0;      // That a Move has one effect for each key, and not one for both.
+  std::size_t note_bytes = 0;   // Each effect is this much larger, as with a large element.
   double stall_chance = 0;      // Of each call, and again of its reply.
   /// Unless it is 0, a leader's work is reported before an fsync that takes about this long.
   base::Micros sync_time{};
@@ -137,11 +140,14 @@ class FakeStore final : public Store {
   void apply(const LogWork& work, Done<LogApplied> done) override;
   void load(const std::string& key, const LoadTerms& terms, Done<Loaded> done) override;
   void install(const std::string& key, const Item& item, Done<StoreOutcome> done) override;
-  /// These sometimes take the keys in another order, and load_wave() may leave out any of them.
+  /// These sometimes take the keys in another order. Unless it takes snapshots, load_wave() may
+  /// leave out any of them.
   void load_wave(std::vector<std::string> keys, const LoadTerms& terms,
                  WaveDone<Loaded> done) override;
   void install_wave(std::vector<KeyedItem> items, WaveDone<StoreOutcome> done) override;
   void stage(const std::string& key, const Piece& piece, Done<StoreOutcome> done) override;
+  void release_snapshot(const std::string& key, std::string_view cursor) override;
+  std::string staging_refusal(const std::string& key, const Arrival& value) const override;
   void erase(const std::string& key, Done<StoreOutcome> done) override;
   void list(std::span<const std::uint16_t> segments, Done<Listing> done) override;
   void scan(const std::string& cursor, Done<ScanPage> done) override;
@@ -218,7 +224,8 @@ class FakeStore final : public Store {
   /// Also draws the command's salt, and reports to the observer.
   Execution run_for_client(Command& command, bool is_logged = false);
   void list_segment(std::uint32_t segment, Done<Listing> done);
-  Loaded load_now(const std::string& key, const std::optional<std::string>& cursor);
+  void load_snapshots(std::vector<std::string> keys, bool is_urgent, WaveDone<Loaded> done);
+  Loaded load_now(const std::string& key, const std::optional<std::string>& cursor, bool is_urgent);
   StoreOutcome stage_now(const Piece& piece);
   void note_staging(const std::string& key, std::uint64_t id, bool has_ended);
   Written write_now(const OwnedWrite& write);
@@ -226,6 +233,8 @@ class FakeStore final : public Store {
   // These apply the StoreLimits.
   std::uint64_t used_bytes() const;
   bool is_full() const;
+  /// Returns "" if there is room for a temporary value of this size.
+  std::string shortage_for(const std::string& key, std::uint64_t bytes) const;
   void slow_down(const LogWork& work, std::span<const std::string> keys);
   void watch_slow_work(base::SteadyTime end);
   /// Returns whether the keys have broken the connection.

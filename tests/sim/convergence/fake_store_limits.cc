@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "ring/model/report.h"
 #include "tests/sim/convergence/fake_store.h"
 
 namespace kvferry::convergence::sim {
@@ -9,6 +10,7 @@ namespace {
 
 /// The default `timeout` of a ring's store.
 constexpr base::Millis kStoreTimeout{5'000};
+constexpr std::uint64_t kLimitMarginShare = 32;
 
 }  // namespace
 
@@ -21,12 +23,21 @@ std::uint64_t StoreServer::data_bytes() const {
 }
 
 std::uint64_t FakeStore::used_bytes() const {
-  return server_.data_bytes() + temporary_bytes();
+  return server_.data_bytes() + (server_.limits.spare_bytes ? 0 : temporary_bytes());
 }
 
 bool FakeStore::is_full() const {
   const std::uint64_t limit = server_.limits.memory_bytes;
   return server_.is_full || (limit != 0 && used_bytes() > limit);
+}
+
+std::string FakeStore::shortage_for(const std::string& key, std::uint64_t bytes) const {
+  const StoreLimits& limits = server_.limits;
+  // A store that is not managed keeps a share of its limit for the writes during a copy.
+  const std::uint64_t ceiling = limits.memory_bytes - (limits.memory_bytes / kLimitMarginShare);
+  const bool fits = limits.spare_bytes ? temporary_bytes() + bytes <= *limits.spare_bytes
+                                       : ceiling == 0 || used_bytes() + bytes <= ceiling;
+  return fits ? "" : "lacks memory for a second copy of the key " + shown_key(key) + "; add memory";
 }
 
 void FakeStore::slow_down(const LogWork& work, std::span<const std::string> keys) {

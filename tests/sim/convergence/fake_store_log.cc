@@ -24,8 +24,9 @@ Effect::Kind effect_kind_of(const Command& command) {
   return keeps_expiry ? Effect::Kind::KeepsExpiry : Effect::Kind::Update;
 }
 
-void append_effect(std::string& effects, Command command, const Execution& execution) {
-  Effect effect{.kind = effect_kind_of(command)};
+void append_effect(std::string& effects, Command command, const Execution& execution,
+                   std::string_view note) {
+  Effect effect{.kind = effect_kind_of(command), .note = note};
   for (std::size_t i = 0; i < command.keys.size(); ++i) {
     const Entry& before = execution.before[i];
     effect.keys.push_back({.name = command.keys[i],
@@ -40,14 +41,15 @@ void append_effect(std::string& effects, Command command, const Execution& execu
 }
 
 /// Describes a move between two keys as a pop from the first and an append to the second.
-void append_split_effects(std::string& effects, const Command& move, const Execution& execution) {
+void append_split_effects(std::string& effects, const Command& move, const Execution& execution,
+                          std::string_view note) {
   append_effect(effects, {.kind = Command::Kind::Pop, .keys = {move.keys.front()}},
-                {.before = {execution.before.front()}});
+                {.before = {execution.before.front()}}, "");
   Command push = move;
   push.kind = Command::Kind::Append;
   push.keys = {move.keys.back()};
   push.element = execution.after.back().content.elements.back();
-  append_effect(effects, push, {.before = {execution.before.back()}});
+  append_effect(effects, push, {.before = {execution.before.back()}}, note);
 }
 
 /// A request that is no part of a transaction forms one by itself.
@@ -191,12 +193,13 @@ void FakeStore::execute_request(const LogRequest& request, const Version& versio
   if (command.is_blocking() && std::ranges::any_of(executed.steps, has_effects)) {
     run_.count("pops in the batch of another write");
   }
+  const std::string note(server_.note_bytes, '.');
   if (command.kind == Command::Kind::Move && command.keys.size() == 2 &&
       run_.chance(server_.split_chance)) {
     run_.count("moves with one effect for each key");
-    append_split_effects(step.effects, command, execution);
+    append_split_effects(step.effects, command, execution, note);
   } else {
-    append_effect(step.effects, command, execution);
+    append_effect(step.effects, command, execution, note);
   }
   for (std::size_t i = 0; i < command.keys.size(); ++i) {
     if (command.writes(i)) {

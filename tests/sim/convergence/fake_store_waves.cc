@@ -36,6 +36,10 @@ void FakeStore::list(std::span<const std::uint16_t> segments, Done<Listing> done
 void FakeStore::load_wave(std::vector<std::string> keys, const LoadTerms& terms,
                           WaveDone<Loaded> done) {
   KVF_CHECK(!keys.empty() && keys.size() <= kWaveKeysMax);
+  if (terms.cursor == kSnapshotCursor && keys.size() > 1 && keys.size() <= kBlindLoadsMax) {
+    load_snapshots(std::move(keys), terms.is_urgent, std::move(done));
+    return;
+  }
   if (keys.size() == 1 || !run_.chance(kIrregularWaveChance)) {
     Store::load_wave(std::move(keys), terms, std::move(done));
     return;

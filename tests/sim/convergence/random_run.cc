@@ -24,6 +24,7 @@ constexpr Millis kDurableSyncTime{3};
 constexpr std::uint64_t kSeedsPerNearlyFullRing = 5;
 constexpr std::uint64_t kSeedsPerSlowCopy = 3;
 constexpr Millis kSlowPieceTime{15};
+constexpr std::size_t kKeptBytes = 4'000;
 
 void shrink_some_limits(Run& run, LogTuning& tuning) {
   for (std::size_t* const bytes :
@@ -680,6 +681,7 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
   if (seed % kSeedsPerSlowCopy == 1) {
     layout.piece_time = kSlowPieceTime;
     layout.split_chance = 0.5;
+    layout.settings.log.kept_bytes_max = kKeptBytes;
   }
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play(protocols);
