@@ -86,11 +86,17 @@ class Puller::Pull : public std::enable_shared_from_this<Pull> {
     FetchOptions options{.is_background = is_background(),
                          .has_locks = options_.has_locks,
                          .is_cancelled = std::bind_front(&Pull::is_obsolete, this),
-                         .is_needed = std::bind_front(&Pull::is_better, this)};
+                         .is_needed = std::bind_front(&Pull::needs_transfer, this)};
     if (!options_.has_locks) {
       options.will_arrive = std::bind_front(&LocalLogs::will_apply, &puller_.logs_);
     }
     return options;
+  }
+
+  /// An early copy takes a large value once. One that has changed since will change again before
+  /// the recovery, and each transfer costs the source a snapshot.
+  bool needs_transfer(const std::string& key, const KeyState& local, const Fetched& fetched) const {
+    return is_better(key, local, fetched) && !(options_.is_early && local.is_present());
   }
 
   void on_reply(FetchReply* reply) {
