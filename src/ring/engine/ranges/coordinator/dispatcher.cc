@@ -8,6 +8,7 @@
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/model/compound.h"
+#include "ring/model/key_weight.h"
 
 namespace kvferry::convergence {
 
@@ -16,9 +17,12 @@ void Dispatcher::submit(RequestBatch batch, BatchHandler done) {
   Attempt attempt;
   if (batch.is_compound && decode_attempt(batch.requests, request, attempt)) {
     waits_.start(attempt.ticket, std::move(batch), std::move(done));
-  } else if (const std::size_t bytes = batch.requests.size();
-             bytes >= base::kLargeMessageBytes && directory_.is_on()) {
-    transport_.handle_large(bytes,
+    return;
+  }
+  const std::size_t bytes = batch.requests.size();
+  const std::size_t weight = weight_of_requests(batch.requests);
+  if ((bytes >= base::kLargeMessageBytes || weight >= kHeavyWeightBytes) && directory_.is_on()) {
+    transport_.handle_large(bytes + weight,
                             [this, held = std::move(batch), finish = std::move(done)]() mutable {
                               batches_.start(std::move(held), std::move(finish));
                             });

@@ -19,6 +19,7 @@
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/model/compound.h"
+#include "ring/model/key_weight.h"
 
 namespace kvferry::convergence {
 
@@ -301,8 +302,9 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
         examine(submission.requests).value_or(RequestTraits{}).has_watched_keys;
     if (may_repeat(describe_batch())) {
       // A large batch stays with the log for longer, so that it can arrive in time.
-      deadline_ =
-          began_ + leader_change_time(node_.settings) + transfer_time(submission.requests.size());
+      const std::string& requests = submission.requests;
+      deadline_ = began_ + leader_change_time(node_.settings) +
+                  transfer_time(requests.size() + weight_of_requests(requests));
       submission.deadline_unix_ms =
           node_.environment.unix_ms() +
           std::chrono::floor<base::Millis>(*deadline_ - node_.environment.now()).count();

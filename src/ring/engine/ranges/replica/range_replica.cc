@@ -15,6 +15,7 @@
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/status_exchange.h"
+#include "ring/model/key_weight.h"
 
 namespace kvferry::convergence {
 
@@ -28,6 +29,28 @@ bool is_past_deadline(const NodeContext& node, const log::Submission& submission
   return peer != nullptr && peer->clock_base_ms
              ? node.clock.base_of(submission.deadline_unix_ms) < *peer->clock_base_ms
              : submission.deadline_unix_ms < node.clock.unix_ms();
+}
+
+std::size_t key_weight_of(const log::Work& work) {
+  std::size_t weight = 0;
+  for (const log::Job& job : work.jobs) {
+    weight += weight_of_requests(job.submission.requests);
+  }
+  for (const log::Entry& entry : work.entries) {
+    weight += weight_of_effects(entry.effects);
+  }
+  return weight;
+}
+
+/// Renews the node's pause until `work` ends or is overdue. The event loop goes through all keys
+/// again when the store answers, and the first notice may have run out by then.
+void renew_pause(NodeContext& node, const Grace::Work::weak_type& work, std::size_t weight) {
+  const Grace::Work deadline = work.lock();
+  if (deadline != nullptr && node.environment.now() < *deadline) {
+    node.grace.review(weight, node.environment.now());
+    node.environment.after(node.settings.log.heartbeat_interval,
+                           [&node, work, weight] { renew_pause(node, work, weight); });
+  }
 }
 
 }  // namespace
@@ -332,7 +355,8 @@ base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
 }
 
 void RangeReplica::begin(log::Work& work) {
-  work.extra_time = extra_time_for(work);
+  const std::size_t weight = key_weight_of(work);
+  work.extra_time = extra_time_for(work) + transfer_time(weight);
   stored_position_ = std::min(stored_position_, work.hard_state.position);  // It may roll back.
   if (work.extra_time > node_.settings.log.heartbeat_interval) {
     slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);
@@ -341,23 +365,39 @@ void RangeReplica::begin(log::Work& work) {
   if (has_requests && slow_work_ == nullptr) {
     executing_since_ = node_.environment.now();
   }
-  if (!work.saves_hard_state) {
-    execute(work);
-    return;
-  }
-  if (slow_work_ == nullptr) {
+  if (work.saves_hard_state && slow_work_ == nullptr) {
     saving_since_ = node_.environment.now();
   }
-  learn_ended_flushes(node_, work);
-  // A vote does not wait for a flush, because a late one can take long.
-  if (eraser_.is_idle() || (work.jobs.empty() && work.entries.empty())) {
-    lock_and_store(work);
+  if (weight != 0) [[unlikely]] {
+    renew_pause(node_, slow_work_, weight);
+  }
+  const auto start = [this, &work] {
+    if (!work.saves_hard_state) {
+      execute(work);
+      return;
+    }
+    learn_ended_flushes(node_, work);
+    // A vote does not wait for a flush, because a late one can take long.
+    if (eraser_.is_idle() || (work.jobs.empty() && work.entries.empty())) {
+      lock_and_store(work);
+      return;
+    }
+    eraser_.await([this, self = shared_from_this(), &work](bool is_erased) {
+      work.outcome = is_erased ? work.outcome : log::Work::Outcome::Rejected;
+      waitlist_.on_flushed();
+      lock_and_store(work);
+    });
+  };
+  if (weight < kHeavyWeightBytes) [[likely]] {
+    start();
     return;
   }
-  eraser_.await([this, self = shared_from_this(), &work](bool is_erased) {
-    work.outcome = is_erased ? work.outcome : log::Work::Outcome::Rejected;
-    waitlist_.on_flushed();
-    lock_and_store(work);
+  transport_.handle_large(weight, [this, self = shared_from_this(), start] {
+    if (node_.state.is_current(generation_)) {
+      start();
+    } else {
+      slow_work_.reset();
+    }
   });
 }
 
