@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstdlib>
 #include <iterator>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
+#include "ring/model/key_weight.h"
 #include "ring/stores/redis_log/redis_effects.h"
 
 namespace kvferry::convergence {
@@ -62,6 +64,26 @@ std::optional<TimedSet> timed_set_of(const redis::Request& request) {
 bool is_flush_mode(std::span<const std::string_view> options) {
   return options.empty() || (options.size() == 1 && (resp::is_word(options[0], "async") ||
                                                      resp::is_word(options[0], "sync")));
+}
+
+/// Keeps the first of equal keys, in linear time. Sorting a million keys would silence the worker
+/// for an election timeout, before the engine could announce a pause.
+void drop_repeated_keys(std::vector<std::string_view>& keys) {
+  // An open-addressing table of the kept keys' indexes plus one.
+  std::vector<std::uint32_t> buckets(std::bit_ceil(2 * keys.size()));
+  const std::size_t mask = buckets.size() - 1;
+  std::uint32_t kept = 0;
+  for (const std::string_view key : keys) {
+    std::size_t at = hash_bytes(key) & mask;
+    while (buckets[at] != 0 && keys[buckets[at] - 1] != key) {
+      at = (at + 1) & mask;
+    }
+    if (buckets[at] == 0) {
+      keys[kept] = key;
+      buckets[at] = ++kept;
+    }
+  }
+  keys.resize(kept);
 }
 
 }  // namespace
@@ -159,8 +181,12 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
     for (const redis::KeyPlace& place : places.all()) {
       keys.emplace_back(request.args[place.index]);
     }
-    std::ranges::sort(keys);
-    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    if (keys.size() >= kWeighedKeysMin) [[unlikely]] {
+      drop_repeated_keys(keys);
+    } else {
+      std::ranges::sort(keys);
+      keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    }
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "ring/model/key_weight.h"
 #include "tests/unit/ring/dynomite/ring_request.h"
 
 namespace kvferry::convergence::redis_operation_test {
@@ -52,6 +53,20 @@ TEST(RedisOperation, NamesEachKeyOnce) {
   std::vector<std::string_view> keys{"old"};
   find_distinct_keys(request.request(), places, keys);
   EXPECT_EQ(keys, (std::vector<std::string_view>{"a", "b", "c"}));
+}
+
+TEST(RedisOperation, NamesEachOfManyKeysOnce) {
+  std::string text = "DEL";
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < kWeighedKeysMin; ++i) {
+    names.push_back("key" + std::to_string(i));
+    text.append(" ").append(names.back()).append(" ").append(names[i / 2]);
+  }
+  redis::KeyPlaces places;
+  const RingRequest request(read_words(text));
+  std::vector<std::string_view> keys;
+  find_distinct_keys(request.request(), places, keys);
+  EXPECT_EQ(keys, std::vector<std::string_view>(names.begin(), names.end()));
 }
 
 TEST(RedisOperation, RefusesWhatReachesBeyondItsKeysOrItsDatabase) {
