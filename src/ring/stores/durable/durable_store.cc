@@ -102,12 +102,12 @@ class DurableStore final : public ServerStore {
     }
     submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis,
                                                    ScriptSetting::of(context_.options)),
-                     std::move(done));
+                     with_extra_time(work.extra_time, std::move(done)));
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     refresh_state();
     submit(
-        OnRefusal::Reject, std::move(done),
+        OnRefusal::Reject, with_extra_time(work.extra_time, std::move(done)),
         [copy = std::make_shared<DiskLogWork>(work, context_.options.is_redis)](DiskReplica& disk) {
           return copy->apply(disk.transaction(), disk.known_records());
         });
@@ -283,6 +283,19 @@ class DurableStore final : public ServerStore {
     done.on_end();
   }
 
+  /// Until `done` runs, the database may be silent for `extra_time` longer.
+  template <typename Result>
+  Done<Result> with_extra_time(base::Millis extra_time, Done<Result> done) {
+    if (extra_time.count() == 0) {
+      return done;
+    }
+    extra_time_ += extra_time;
+    return [this, extra_time, finish = std::move(done)](Result&& result) mutable {
+      extra_time_ -= extra_time;
+      finish(std::move(result));
+    };
+  }
+
   void submit_execution(const std::shared_ptr<DiskLogWork>& work, Done<LogExecuted> done) {
     jobs_.submit(
         {.needs_fsync = !work->is_read_only() && !may_skip_fsync_,
@@ -415,7 +428,7 @@ class DurableStore final : public ServerStore {
     const bool is_stalled = !jobs_.is_idle() && jobs_.finished_count() == finished_at_tick_;
     finished_at_tick_ = jobs_.finished_count();
     stalled_ticks_ = is_stalled ? stalled_ticks_ + 1 : 0;
-    if (stalled_ticks_ * kDurableTick >= context_.options.disk_stall_max) {
+    if (stalled_ticks_ * kDurableTick >= context_.options.disk_stall_max + extra_time_) {
       close("the disk of the durable store does not respond");
     } else if (jobs_.is_idle()) {
       // Even an empty job checks the trust record.
@@ -490,7 +503,8 @@ class DurableStore final : public ServerStore {
   bool has_expiring_keys_ = false;  // At any measurement.
   std::uint64_t finished_at_tick_ = 0;
   unsigned stalled_ticks_ = 0;
-  std::uint64_t wipes_ = 0;  // Work that is submitted again must not write behind a later wipe.
+  base::Millis extra_time_{};  // The sum of the open works.
+  std::uint64_t wipes_ = 0;    // Work that is submitted again must not write behind a later wipe.
 
   std::string state_;  // The last one that the engine has given since the opening.
   bool is_state_refused_ = false;

@@ -134,6 +134,28 @@ TEST(DurableStore, ClosesWhileItsDiskFinishesNoJobAndOpensIntactAfterwards) {
   EXPECT_EQ(node.opening.state, "state");
 }
 
+TEST(DurableStore, StaysOpenDuringTheExtraTimeOfAWork) {
+  StoreRig node(rig::kDurableRedis);
+  node.options.disk_stall_max = base::Seconds(1);
+  node.start();
+  std::atomic<bool> is_stalled = false;
+  const auto stall = [&](Transaction& /*transaction*/) {
+    is_stalled = true;
+    is_stalled.wait(true);
+  };
+  std::optional<StoreOutcome> outcome;
+  run_job(node, stall, [&] {
+    node.run_until([&] { return is_stalled.load(); });
+    node.store->apply({.hard_state = "state", .extra_time = base::Seconds(600)},
+                      [&](LogApplied&& applied) { outcome = applied.outcome; });
+    node.run_for(base::Seconds(3));
+    is_stalled = false;
+    is_stalled.notify_one();
+  });
+  node.run_until([&] { return outcome.has_value(); });
+  EXPECT_EQ(outcome, StoreOutcome::Done) << node.reason;
+}
+
 TEST(DurableStore, ACopyIsNotIntactUntilItsNextSave) {
   StoreRig node(rig::kDurableRedis);
   start_filled(node);
