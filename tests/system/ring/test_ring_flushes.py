@@ -9,7 +9,6 @@ import redis
 
 from support.converging_ring import PATIENCE_SECONDS
 from support.faulty_ring import frozen
-from support.process import IS_SANITIZED
 from support.ring import engine_in_turn
 from support.ring_shapes import Shape, ShapedRing, on_shapes
 from support.trial_ring import CLIENT_PORT, DOUBT, RECOVERY, TrialRing, numbered
@@ -17,8 +16,7 @@ from support.upgrades import Traffic
 
 SESSIONS, CACHE = 0, 1
 LOG_BYTES = 32 << 10  # Less than the journal has.
-# Under a sanitizer, an MSET of thousands of keys outlasts several election timeouts.
-PAGES = numbered("page", 300 if IS_SANITIZED else 3000)
+PAGES = numbered("page", 3000)
 WALKS = dict.fromkeys(["several_ranges", "two_sites"], "it deletes the keys page by page")
 
 

@@ -1,5 +1,6 @@
-"""Large values and slow commands take longer, but fail no request. Only a command that blocks a store moves the leader.
+"""Large values, commands with many keys and slow commands take longer, but fail no request.
 
+Only a command that blocks a store moves the leader.
 With KVFERRY_SLOW=1 the values have the sizes that docs/ring-guarantees.md names.
 With `-s` the tests print what they have measured.
 """
@@ -13,11 +14,13 @@ from pathlib import Path
 import pytest
 
 from support import history, redis_programs
+from support.converging_ring import PATIENCE_SECONDS
 from support.faulty_ring import FaultyRing, frozen, killed, store_emptied, store_frozen
 from support.process import IS_SANITIZED
 from support.redis import RedisServer, ReplyError, request
 from support.ring import engine_in_turn
 from support.ring_backup import succeeds
+from support.ring_shapes import Shape, ShapedRing
 
 IS_SLOW = bool(os.environ.get("KVFERRY_SLOW"))
 BUILD = os.environ.get("KVFERRY_BUILD", "release")
@@ -25,6 +28,9 @@ MEGABYTE = 1_000_000
 # A node announces how long a large message keeps it silent, and a sanitized one would take far longer than that.
 STRING_BYTES = (400 if IS_SLOW else 5 if IS_SANITIZED else 40) * MEGABYTE
 MEMBERS, MEMBERS_PER_REQUEST = (50_000, 2000) if IS_SANITIZED else (5_000_000 if IS_SLOW else 200_000, 50_000)
+MANY_KEYS = 20_000 if IS_SANITIZED else 1_000_000 if IS_SLOW else 100_000
+# A request waits for ten minutes at most behind a large one.
+WAIT_SECONDS = 600 if IS_SLOW else PATIENCE_SECONDS
 MEMORY_LIMIT = 6 * (401 if IS_SLOW else 41) * MEGABYTE
 # What a node takes apart from requests and replies.
 RESTING_BYTES = 60 * MEGABYTE
@@ -44,8 +50,12 @@ def fixture_ring(tmp_path, request):
         yield ring.start_all().wait_preferred_leaders()
 
 
+def count_of(ring, counter: str) -> int:
+    return sum(ring.report(node)["counters"][counter] for node in ring.running())
+
+
 def elections_of(ring) -> int:
-    return sum(ring.report(node)["counters"]["elections_won"] for node in ring.running())
+    return count_of(ring, "elections_won")
 
 
 def check_new_elections(ring, before, allowed=(0,)):
@@ -61,7 +71,7 @@ def undisturbed(ring, node, words=("INCR", "other")):
     stopping, replies, waits = threading.Event(), [], [0.0]
 
     def write():
-        with ring.client(node) as client:
+        with ring.client(node, seconds=WAIT_SECONDS) as client:
             while not stopping.wait(0.005):
                 began = time.monotonic()
                 replies.append(client.value(*words))
@@ -195,6 +205,41 @@ def test_rolling_a_large_key_back_takes_one_election(ring, fill, change):
                         if fill[0] == "APPEND" else tuple(store.value("LRANGE", "large", -2, -1)) + (store.value("LLEN",
                                                                                                                  "large"),))
     assert len(digests) == 1
+
+
+@pytest.mark.parametrize("store", ["managed", "durable", "memory"])
+def test_commands_with_many_keys_fail_no_client_and_keep_the_leader(tmp_path, store):
+    keys = ["p:%d" % number for number in range(MANY_KEYS)]
+    with ShapedRing(tmp_path, Shape(store, "one_range")) as ring:
+        leader, follower, other = ring.start_all().leader_first()
+        elections, copies = elections_of(ring), count_of(ring, "log_copies")
+        with undisturbed(ring, other):
+            for node, half in ((leader, keys[::2]), (follower, keys[1::2])):
+                with ring.client(node, seconds=WAIT_SECONDS) as client:
+                    assert client.value("MSET", *(word for key in half for word in (key, "v"))) == b"OK"
+            with ring.client(leader, seconds=WAIT_SECONDS) as client:
+                assert client.value("DEL", *keys) == MANY_KEYS
+                assert client.value("WAIT", 2, 0) == 2
+        check_new_elections(ring.wait_healthy(), elections)
+        assert count_of(ring, "log_copies") == copies
+
+
+def test_a_leader_gets_time_for_the_keys_of_a_short_command(tmp_path):
+    """The pauses stand for a busy machine. Each would cost the leader its range during a command with few keys."""
+    deletion = request("DEL", *range(50_000))
+    with ShapedRing(tmp_path, Shape("managed", "one_range")) as ring:
+        leader, follower, _ = ring.start_all().leader_first()
+        elections = elections_of(ring)
+        with ring.client(leader) as client, ring.client(follower) as other:
+            assert client.value("SET", 7, "v") == b"OK"
+            with store_frozen(ring, leader):
+                client.send(deletion)
+                time.sleep(3 * STALL_SECONDS)
+                other.send(request("INCR", "other"))
+                with frozen(ring, leader):
+                    time.sleep(3 * STALL_SECONDS)
+            assert (client.receive_reply(), other.receive_reply()) == (b":1\r\n", b":1\r\n")
+        check_new_elections(ring, elections)
 
 
 def test_a_slow_script_takes_effect_once(ring):
