@@ -143,6 +143,10 @@ LogExecuted DiskLogWork::execute(durable::Transaction& transaction) {
 }
 
 LogApplied DiskLogWork::apply(durable::Transaction& transaction, KnownRecords& known) const {
+  // The job may have waited behind the commit of another one.
+  if (work_.deadline != kPersistent && transaction.now_ms() >= work_.deadline) {
+    return {.outcome = StoreOutcome::Rejected, .is_late = true};
+  }
   known.on_apply(work_);
   DiskItems items(transaction, &known, work_.slot);
   StringApplication application(work_, is_redis_, transaction.now_ms());

@@ -242,8 +242,8 @@ TEST_P(RedisEffectsOfCopies, AUserWithoutTheCommandsCopiesWhole) {
   EXPECT_EQ(encode(target_->state_of("k")), encode(source_->state_of("k")));
 }
 
-TEST_P(RedisEffectsOfCopies, EffectsAfterTheirDeadlineChangeNothing) {
-  StoreRig node(rig::kRedis);
+void expect_no_effects_after_deadline(const rig::Kind& kind) {
+  StoreRig node(kind);
   node.start();
   const std::string effect = encode(Effect{
       .kind = Effect::Kind::Overwrite, .keys = {{.name = "k"}}, .command = node.set("k", "v")});
@@ -257,6 +257,14 @@ TEST_P(RedisEffectsOfCopies, EffectsAfterTheirDeadlineChangeNothing) {
     EXPECT_EQ(applied.is_late, seconds < 0);
     EXPECT_EQ(node.state_of("k").is_present(), seconds > 0);
   }
+}
+
+TEST_P(RedisEffectsOfCopies, EffectsAfterTheirDeadlineChangeNothing) {
+  expect_no_effects_after_deadline(rig::kRedis);
+}
+
+TEST(DurableStore, EffectsAfterTheirDeadlineChangeNothing) {
+  expect_no_effects_after_deadline(rig::kDurableRedis);
 }
 
 TEST(ValuePieces, JoinToTheValue) {
