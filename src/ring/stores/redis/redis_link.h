@@ -132,11 +132,13 @@ struct RedisLink {
   std::string write_ban;
   bool is_full = false;        // As of the last check or refusal.
   bool has_seen_loss = false;  // The state key does not record it yet.
+  bool evicts = false;
   bool evicts_persistent_keys = false;
-  bool has_expiring_keys = false;  // Some check on this connection has found one.
-  bool expires_fields = false;     // The server can give the fields of a hash an expiry time.
-  bool copies_pieces = false;      // The user may run the commands for that.
-  ScriptFigures scripts;           // As of the last check.
+  bool has_expiring_fields = false;  // An effect has concerned the expiry of hash fields.
+  bool has_expiring_keys = false;    // Some check on this connection has found one.
+  bool expires_fields = false;       // The server can give the fields of a hash an expiry time.
+  bool copies_pieces = false;        // The user may run the commands for that.
+  ScriptFigures scripts;             // As of the last check.
   bool allows_evalsha = true;
   bool allows_mset = true;
   bool allows_hello = true;

@@ -23,8 +23,9 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
     link_.note_keys(keys_in(info, std::to_string(link_.server_database(database))), database);
   }
   link_.note_expiring_keys(info);
+  link_.evicts = evicts_by(info);
   link_.evicts_persistent_keys =
-      evicts_by(info) && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
+      link_.evicts && resp::info_field(info, "maxmemory_policy").starts_with("allkeys-");
   commands_ = info_number(info, "total_commands_processed");
   link_.scripts = {.cached_bytes = info_number(info, "used_memory_scripts_eval"),
                    .evicts = !resp::info_field(info, "evicted_scripts").empty(),

@@ -5,6 +5,7 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/redis_commands/command_traits.h"
 #include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/redis_log/redis_words.h"
@@ -15,6 +16,8 @@ namespace kvferry::convergence {
 namespace {
 
 constexpr std::size_t kDeadlineCommands = 3;
+/// No step of the clock that the node tolerates can expire a key that has this long to live.
+constexpr base::Millis kSafeKeyLife{12'000};
 
 /// HPEXPIREAT answers 2 instead of 1 for a field whose time has passed. That is no difference,
 /// because the leader's field has then expired too.
@@ -92,6 +95,8 @@ bool RedisApply::is_runnable() {
   if (found.state != redis::Resolution::State::Known) {
     return false;
   }
+  link_.has_expiring_fields =
+      link_.has_expiring_fields || found.command->has(redis::Trait::SetsFieldExpiry);
   const bool writes_keys =
       found.command->is_write() && found.command->key_rule != redis::KeyRule::None;
   return writes_keys || found.command->id == redis::Id::Xlen;
@@ -103,6 +108,17 @@ void RedisApply::restore_expiry() {
   }
 }
 
+// A hash ends with its last field, whatever its own expiry time is. The leader's fields have then
+// expired too, so a write of fields or of that time has the same result without them.
+bool RedisApply::may_lack_key() const {
+  if (!link_.has_expiring_fields || link_.evicts ||
+      effect_.keys.front().expiry < link_.context.ring_unix_ms() + kSafeKeyLife.count()) {
+    return false;
+  }
+  return is_among(words_[0], {"hset", "hmset", "hgetdel", "persist", "pexpireat"}) ||
+         (effect_.kind == Effect::Kind::KeepsExpiry && is_among(words_[0], {"hpexpireat"}));
+}
+
 // Consecutive effects on one key share the check that it exists, and only the last restores its
 // expiry. That is safe because no key expires during a transaction.
 void RedisApply::add_effect(std::size_t number, const Version& version) {
@@ -110,9 +126,11 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
   const bool updates_one_key =
       is_runnable && effect_.kind != Effect::Kind::Overwrite && effect_.keys.size() == 1;
   const bool continues = kept_ && updates_one_key && effect_.keys.front().name == kept_->key &&
-                         effect_.keys.front().expiry == kept_->expiry;
+                         effect_.keys.front().expiry == kept_->expiry && !may_have_lacked_key_;
+  may_have_lacked_key_ = updates_one_key && may_lack_key();
+  const std::string_view existence = may_have_lacked_key_ ? kMayFailNote : ":1\r\n";
   if (continues) {
-    checks_.push_back({number, exists_at_, ":1\r\n"});
+    checks_.push_back({number, exists_at_, existence});
     kept_.reset();
   }
   restore_expiry();
@@ -132,7 +150,7 @@ void RedisApply::add_effect(std::size_t number, const Version& version) {
       append_command(add_command(number), {"UNLINK", plain_key_of(key.name)});
     } else if (key.expiry >= 0 || (key.expiry == kPersistent && link_.evicts_persistent_keys)) {
       exists_at_ = commands_.count;
-      append_command(add_command(number, ":1\r\n"), {"EXISTS", plain_key_of(key.name)});
+      append_command(add_command(number, existence), {"EXISTS", plain_key_of(key.name)});
     }
   }
   if (is_runnable) {

@@ -49,6 +49,7 @@ class RedisApply : public RedisWork {
   void restore_expiry();
   std::string& add_command(std::size_t effect, std::string_view reply = {});
   bool is_runnable();
+  bool may_lack_key() const;
   void on_transaction(Replies replies);
   void on_results(std::string_view reply);
   void finish(StoreOutcome outcome);
@@ -60,6 +61,7 @@ class RedisApply : public RedisWork {
   std::vector<std::string_view> words_;
   std::vector<Check> checks_;
   std::optional<KeptExpiry> kept_;
+  bool may_have_lacked_key_ = false;     // may_lack_key() for the last effect.
   std::size_t exists_at_ = 0;            // The last EXISTS in `commands_`.
   std::vector<std::size_t> first_uses_;  // For each of `keys_`, an index in `had_record`.
 };

@@ -211,6 +211,24 @@ TEST_P(RedisEffectsOf, AFieldsRenewalNameTheEarliestExpiryThatTheyDependOn) {
   }
 }
 
+TEST_P(RedisEffectsOf, AHashWhoseFieldsHaveAllExpiredMissNothing) {
+  LogNode leader;
+  LogNode follower;
+  if (leader.ask("HGETEX h FIELDS 1 a").starts_with('-')) {
+    GTEST_SKIP() << "this redis-server has no expiry of hash fields";
+  }
+  for (const char* const line :
+       {"HSET h a 2", "HSETNX h c 3", "HINCRBY h a 1", "EXPIRE h 950", "PERSIST h"}) {
+    SCOPED_TRACE(line);
+    leader.lead({"DEL h", "HSET h a 0 b 0", "EXPIRE h 900", "HPEXPIRE h 50 FIELDS 2 a b", line,
+                 "HSET h d 4", "EXPIRE h 990"});
+    while (leader.ask("HEXISTS h b") != ":0\r\n") {
+      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    }
+    expect_to_follow(leader, follower);
+  }
+}
+
 TEST_P(RedisEffectsOf, ALateRenewalRebuildItsKeyWithOrWithoutADump) {
   LogNode leader;
   LogNode follower;
