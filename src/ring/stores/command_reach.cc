@@ -3,6 +3,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/words.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -12,6 +13,16 @@ const redis::Command* find_by_head(std::string_view command, std::int64_t& words
   std::string_view name;
   resp::ReplyCursor cursor(command);
   return cursor.array(words) && cursor.text(name) ? redis::find_command(name) : nullptr;
+}
+
+/// Whether an XGROUP command may give the group's waiting readers entries or an error.
+bool concerns_group_readers(std::string_view command) noexcept {
+  resp::ReplyCursor cursor(command);
+  std::int64_t words = 0;
+  std::string_view action;
+  return !cursor.array(words) || !cursor.skip() || !cursor.text(action) ||
+         !(resp::is_word(action, "create") || resp::is_word(action, "createconsumer") ||
+           resp::is_word(action, "delconsumer"));
 }
 
 }  // namespace
@@ -41,24 +52,45 @@ std::optional<std::int64_t> elements_added_by(std::string_view command) noexcept
   const std::int64_t arguments = words - 2;
   switch (found->id) {
     case Id::Lpush:
+    case Id::Lpushx:
     case Id::Rpush:
+    case Id::Rpushx:
       return arguments;
     case Id::Zadd:
       return arguments / 2;
     case Id::Xadd:
+    case Id::Linsert:
     case Id::Lmove:
     case Id::Rpoplpush:
+    case Id::Zincrby:
       return 1;
+    case Id::Xgroup:
+      return concerns_group_readers(command) ? std::nullopt : std::optional<std::int64_t>(0);
     case Id::Lrem:
+    case Id::Lset:
     case Id::Ltrim:
     case Id::Zrem:
+    case Id::Zremrangebylex:
+    case Id::Zremrangebyrank:
+    case Id::Zremrangebyscore:
     case Id::Xack:
+    case Id::Xackdel:
+    case Id::Xcfgset:
     case Id::Xclaim:
+    case Id::Xdel:
+    case Id::Xdelex:
+    case Id::Xidmprecord:
+    case Id::Xlen:
     case Id::Xreadgroup:
+    case Id::Xsetid:
     case Id::Xtrim:
+    // These are the effects of all commands that change an expiry time without deleting the key.
     case Id::Persist:
+    case Id::Pexpireat:
       return 0;
-    // The effect of a pop names only the key that has lost an element.
+    // The effect of a pop or a deletion names only the key that has lost an element.
+    case Id::Del:
+    case Id::Unlink:
     case Id::Lpop:
     case Id::Rpop:
     case Id::Lmpop:

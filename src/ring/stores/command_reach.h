@@ -13,7 +13,7 @@ namespace kvferry::convergence {
 /// Whether the reply to this Redis or memcached read depends only on the keys that it names.
 bool reads_only_named_keys(std::string_view command, bool is_redis) noexcept;
 
-/// Works like Store::added_elements() for a Redis command.
+/// Works like Store::added_elements() for a Redis command. Deleting a key counts as a pop.
 std::optional<std::int64_t> elements_added_by(std::string_view command) noexcept;
 
 }  // namespace kvferry::convergence

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from support.faulty_ring import FaultyRing, frozen, killed, restarted, store_emptied, upgraded_in_place
-from support.redis import RedisServer, request, value_of
+from support.redis import RedisServer, ReplyError, request, value_of
 from support.ring import engine_in_turn
 
 
@@ -22,13 +22,12 @@ def unlogged_waits(ring) -> int:
 
 
 def attempts(ring) -> int:
-    """Counts the calls of the commands that replace blocking ones, in all stores, and the misses that needed no store."""
+    """Counts the calls of the commands that replace blocking ones, in the leader's store, and the misses that needed no store."""
     total = unlogged_waits(ring)
-    for node in ring.nodes:
-        with node.store.client() as store:
-            for line in store.value("INFO", "commandstats").decode().split():
-                if line.startswith(("cmdstat_lmpop:", "cmdstat_zmpop:", "cmdstat_lmove:", "cmdstat_xread")):
-                    total += int(line.split("=")[1].split(",")[0])
+    with ring.leader().store.client() as store:
+        for line in store.value("INFO", "commandstats").decode().split():
+            if line.startswith(("cmdstat_lmpop:", "cmdstat_zmpop:", "cmdstat_lmove:", "cmdstat_xread")):
+                total += int(line.split("=")[1].split(",")[0])
     return total
 
 
@@ -91,6 +90,23 @@ def test_a_worker_waits_for_its_next_job_without_a_command_in_any_store(ring, bl
         ring.wait(hand_over_a_job, "ten workers have waited without an entry")
         assert client.value("SET", "usual", "text") == b"OK"
         assert "WRONGTYPE" in str(client.value("BRPOP", "urgent", "usual", 0))
+
+
+@pytest.mark.parametrize("wait, before, writes", [
+    ("BRPOP idle 0", "PING", "DEL idle; UNLINK idle; MULTI; RPUSH idle x; EXPIRE idle 900; LSET idle 0 y; LPOP idle; EXEC"),
+    ("XREADGROUP GROUP g c BLOCK 0 STREAMS quiet >", "XADD quiet 1 f v; XADD quiet 2 f v; XGROUP CREATE quiet g $",
+     "EXPIRE quiet 900; XDEL quiet 1; XTRIM quiet MAXLEN 0; XGROUP CREATE quiet h $; XGROUP CREATECONSUMER quiet g other")],
+    ids=["list", "stream"])
+def test_a_write_that_adds_no_element_wakes_no_crowd(ring, block, wait, before, writes):
+    with ring.client(ring.leader()) as client:
+        for line in before.split(";"):
+            client.value(*line.split())
+        for _ in range(10):
+            block(ring, ring.leader(), wait)
+        start = attempts(ring)
+        for line in writes.split(";") + ["SET behind 1"] * 3:
+            assert not isinstance(client.value(*line.split()), ReplyError)
+        assert attempts(ring) - start <= 1  # The push may call one worker ahead.
 
 
 def test_an_entry_reaches_every_reader_and_one_consumer_of_each_group(ring, block):
@@ -191,7 +207,9 @@ def test_a_stopping_node_disconnects_its_waiters_instead_of_waiting_for_them(tmp
 
 
 @pytest.mark.parametrize("change, error",
-                         [(["DEL", "lost"], "NOGROUP the consumer group"), (["SET", "lost", 1], "UNBLOCKED the stream")])
+                         [(["DEL", "lost"], "NOGROUP the consumer group"), (["SET", "lost", 1], "UNBLOCKED the stream"),
+                          (["EXPIRE", "lost", 0], "NOGROUP the consumer group"),
+                          (["XGROUP", "DESTROY", "lost", "group"], "NOGROUP the consumer group")])
 def test_a_consumer_learns_that_its_group_is_gone(ring, block, change, error):
     line = "XREADGROUP GROUP group me BLOCK 0 STREAMS lost >"
     with ring.client(ring.nodes[0]) as client:

@@ -46,5 +46,21 @@ TEST(CommandReach, TheAddedElementsAreNeverTooFew) {
   EXPECT_EQ(elements_added_by(""), std::nullopt);
 }
 
+TEST(CommandReach, ExpiryTimesAndRemovalsAddNoElement) {
+  for (const std::string_view name : {"PEXPIREAT", "XDEL", "XACKDEL", "LSET", "ZREMRANGEBYSCORE"}) {
+    EXPECT_EQ(elements_added_by(command_of({name, "key", "1", "2"})), 0) << name;
+  }
+  EXPECT_EQ(elements_added_by(command_of({"UNLINK", "key"})), -1);
+}
+
+TEST(CommandReach, OnlyMovingOrDestroyingAGroupConcernsItsReaders) {
+  for (const std::string_view action : {"CREATE", "createconsumer", "DELCONSUMER"}) {
+    EXPECT_EQ(elements_added_by(command_of({"XGROUP", action, "key", "g", "0"})), 0) << action;
+  }
+  for (const std::string_view action : {"SETID", "DESTROY"}) {
+    EXPECT_EQ(elements_added_by(command_of({"XGROUP", action, "key", "g"})), std::nullopt);
+  }
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::command_reach_test

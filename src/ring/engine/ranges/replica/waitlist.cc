@@ -135,7 +135,13 @@ void Waitlist::call_ahead(Line& line, std::int64_t elements, base::SteadyTime no
 void Waitlist::change_supply(std::string_view key, std::string_view command) {
   for (auto line = first_line_of(key); line != lines_.end() && line->first.first == key; ++line) {
     std::int64_t& supply = line->second.supply;
-    const std::int64_t added = ports_.added_elements(command).value_or(kUnknownSupply);
+    std::int64_t added = ports_.added_elements(command).value_or(kUnknownSupply);
+    // Nothing pops from a stream, so it has been deleted, and each consumer gets an error.
+    if (added < 0 && line->first.second.starts_with(kGroupQueuePrefix)) {
+      added = kUnknownSupply;
+    }
+    // A write can create a key without adding an element, as XGROUP CREATE does.
+    line->second.was_absent = line->second.was_absent && (supply != 0 || added != 0);
     supply = std::clamp<std::int64_t>(supply + added, 0, kUnknownSupply);
     line->second.expects_push = line->second.expects_push && added <= 0;
     if (supply == 0 || line->second.waiters.empty()) {

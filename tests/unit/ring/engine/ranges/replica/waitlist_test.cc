@@ -8,11 +8,15 @@ namespace {
 constexpr std::string_view kPushOne = "push 1";
 constexpr std::string_view kPushTwo = "push 2";
 constexpr std::string_view kPopOne = "pop";
+constexpr std::string_view kAddNothing = "touch";
 constexpr NodeId kSelf = 5;
 
 std::optional<std::int64_t> added_by(std::string_view command) {
   if (command.starts_with("push")) {
     return command == kPushOne ? 1 : 2;
+  }
+  if (command == kAddNothing) {
+    return 0;
   }
   return command == kPopOne ? std::optional<std::int64_t>(-1) : std::nullopt;
 }
@@ -163,6 +167,27 @@ TEST_F(WaitlistTest, RunsAnAttemptWhoseKeyMayHaveAnElement) {
   list_.on_written("key");
   list_.on_written("key", kPopOne);
   EXPECT_EQ(arrive(3), "admit3");
+}
+
+TEST_F(WaitlistTest, RunsAnAttemptWhoseKeyWasCreatedWithoutAnElement) {
+  learn_absence();
+  for (const std::string_view command : {kPushOne, kAddNothing, kPopOne}) {
+    list_.on_written("key", command);
+  }
+  EXPECT_EQ(arrive(2), "miss2");
+  list_.on_written("key", kAddNothing);
+  EXPECT_EQ(arrive(3), "admit3");
+}
+
+TEST_F(WaitlistTest, CallsOnlyTheConsumersOfAGroupAfterARemoval) {
+  park(1);
+  queue_ = std::string(kGroupQueuePrefix) + "workers";
+  park(2);
+  park(3);
+  list_.on_written("key", kAddNothing);
+  EXPECT_EQ(events_after(), "");
+  list_.on_written("key", kPopOne);
+  EXPECT_EQ(events_after(), "call2call3");
 }
 
 TEST_F(WaitlistTest, RunsACommandThatHasNotMissedBefore) {
