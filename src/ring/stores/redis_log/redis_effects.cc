@@ -210,7 +210,7 @@ bool RedisEffects::has_changed_nothing() const {
              (is_zero && (was_absent || has_among(options, 0, {"nx", "ch"})));
     }
     case Id::Xreadgroup:
-      return is_null_or_empty(reply) && !write_->may_have_added;
+      return false;  // A read that finds nothing may have created its consumer.
     case Id::Ltrim:
       return was_absent;
     case Id::Setrange:

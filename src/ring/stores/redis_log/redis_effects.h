@@ -67,9 +67,7 @@ struct RedisWrite {
   std::string_view restated{};  // The reply to lua/renewal.lua, if that has run.
   std::int64_t unix_ms = 0;     // An estimate of the server's clock, in case it refuses that probe.
   bool is_from_script = false;  // Lua has rounded the large integers in the reply.
-  /// XREADGROUP may have added a consumer although it has found nothing, or SMOVE may have added to
-  /// its destination.
-  bool may_have_added = true;
+  bool may_have_added = true;   // SMOVE may have added to its destination.
 };
 
 class RedisEffects {

@@ -287,11 +287,7 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
     uses.front().expiry = kUncertainExpiry;
   }
   const std::string_view restated = request.probes_renewal ? replies.next() : "";
-  const std::size_t probe_count = request.probes_additions ? uses.size() : 0;
-  const auto take_probes = [&] {
-    return std::exchange(replies.all, replies.all.subspan(probe_count)).first(probe_count);
-  };
-  const ReplyList probes_before = take_probes();
+  const std::string_view size_before = request.probes_destination ? replies.next() : "";
   const std::string_view reply = request.is_merged ? last_write_reply_ : replies.next();
   last_write_reply_ = reply;
   if (request.is_script) {
@@ -299,6 +295,7 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
   }
   if (request.is_understood) {
     const std::string_view probe = request.probe == RedisProbe::None ? "" : replies.next();
+    const std::string_view size_after = request.probes_destination ? replies.next() : "";
     effects_.derive({.command = request.command,
                      .words = words_of(request),
                      .bytes = request.bytes,
@@ -307,8 +304,7 @@ std::string_view RedisExecute::take_write(const Request& request, Replies& repli
                      .probe = probe,
                      .restated = restated,
                      .unix_ms = unix_ms_,
-                     .may_have_added = !std::ranges::equal(probes_before, take_probes()) ||
-                                       std::ranges::any_of(probes_before, is_redis_error)});
+                     .may_have_added = size_before != size_after || is_redis_error(size_before)});
   } else if (!is_redis_error(reply)) {
     effects_.report_opaque(uses);
   }

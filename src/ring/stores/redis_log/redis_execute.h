@@ -47,8 +47,8 @@ class RedisExecute : public RedisWork {
  private:
   enum class Mode : std::uint8_t { Transaction, OneByOne, ReadsOnly };
   /// Its commands are `switches` times SELECT or HELLO, a probe of each key if it has
-  /// `probes_keys`, the request, and `probe`. With `probes_additions`, a probe for each key
-  /// encloses the last two.
+  /// `probes_keys`, the request, and `probe`. With `probes_destination`, two SCARDs enclose the
+  /// last two.
   struct Request {
     std::size_t step = 0;
     std::string_view bytes{};
@@ -70,7 +70,7 @@ class RedisExecute : public RedisWork {
     std::uint32_t switches = 0;
     bool probes_keys = false;
     bool probes_renewal = false;  // lua/renewal.lua follows the probe of its key.
-    bool probes_additions = false;
+    bool probes_destination = false;
     bool is_merged = false;  // It shares the command and the reply of the last one that was sent.
     RedisProbe probe = RedisProbe::None;
     WrappedScriptPtr script{};
@@ -116,7 +116,7 @@ class RedisExecute : public RedisWork {
   bool use_resp3(bool is_resp3);
   void compose(Mode mode);
   void add_commands(Request& request, std::uint64_t texts_before);
-  void add_addition_probes(const Request& request);
+  void add_destination_probe(const Request& request);
   void add_script_call(Request& request, std::uint64_t texts_before);
 
   // These are the round trips.

@@ -112,8 +112,7 @@ void RedisExecute::add_write(Request& request) {
     if (request.probe == RedisProbe::FieldExpiry && !link_.expires_fields) {
       request.probe = RedisProbe::None;
     }
-    request.probes_additions =
-        request.command->id == redis::Id::Xreadgroup || request.command->id == redis::Id::Smove;
+    request.probes_destination = request.command->id == redis::Id::Smove;
   } else if (request.command->key_rule == redis::KeyRule::Script) {
     return;  // The script declares no keys, so the request's only key is a stand-in.
   } else {
@@ -326,7 +325,7 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
                    {"EVAL", renewal_lua(), "1", words_of(request)[1],
                     Decimal(restates_before()).text(), work_.restates_dumps ? "!" : ""});
   }
-  add_addition_probes(request);
+  add_destination_probe(request);
   if (request.is_wrapped) {
     add_script_call(request, texts_before);
   } else if (request.is_script) {
@@ -346,17 +345,12 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
     const RedisWords words = words_of(request);
     append_probe(commands_.add(), request.probe, words[1], words.size() > 2 ? words[2] : "");
   }
-  add_addition_probes(request);
+  add_destination_probe(request);
 }
 
-void RedisExecute::add_addition_probes(const Request& request) {
-  for (const EffectKey& use :
-       request.probes_additions ? uses_of(request) : std::span<EffectKey>()) {
-    if (request.command->id == redis::Id::Smove) {
-      append_command(commands_.add(), {"SCARD", words_of(request)[2]});
-    } else {
-      append_command(commands_.add(), {"XINFO", "GROUPS", use.name});
-    }
+void RedisExecute::add_destination_probe(const Request& request) {
+  if (request.probes_destination) {
+    append_command(commands_.add(), {"SCARD", words_of(request)[2]});
   }
 }
 

@@ -142,12 +142,15 @@ bool depends_on_replica(const redis::Command& command, RedisWords words) noexcep
 // with JUSTID then changes nothing but their time.
 void RedisEffects::derive_group_read() {
   const GroupRead read = group_read_of(write_->words);
-  if (read.has_other_option ||
-      (read.claims && std::ranges::count(read.ids, ">") != std::ssize(read.ids))) {
+  // An opaque effect wakes all readers of the stream, whose empty reads must not do that again.
+  std::int64_t count = 0;
+  const bool has_entries = resp::ReplyCursor(write_->reply).array(count) && count > 0;
+  const bool reads_history = std::ranges::count(read.ids, ">") != std::ssize(read.ids);
+  if (has_entries && (read.has_other_option || (read.claims && reads_history))) {
     report(Effect::Kind::Opaque);
     return;
   }
-  if (read.claims) {
+  if (read.claims || read.has_other_option) {
     derive_claiming_read(read.group, read.consumer);
     return;
   }
@@ -158,7 +161,6 @@ void RedisEffects::derive_group_read() {
   }
   const std::optional<std::int64_t> now_ms = probed_time();
   resp::ReplyCursor streams(write_->reply);
-  std::int64_t count = 0;
   if (!read.is_acknowledged || !now_ms || !streams.array(count)) {
     return;
   }

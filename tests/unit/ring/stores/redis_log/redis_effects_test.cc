@@ -4,6 +4,7 @@
 
 #include "core/protocol/redis_commands/script_cache.h"
 #include "core/protocol/resp/reply_cursor.h"
+#include "ring/stores/command_reach.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
 
 namespace kvferry::convergence::redis_effects_test {
@@ -556,16 +557,30 @@ TEST_P(RedisEffectsOf, AScriptThatWritesMuchToALargeKeyAreACopyOfIt) {
   EXPECT_EQ(node.effects[0].kind, Effect::Kind::Opaque);
 }
 
-TEST_P(RedisEffectsOf, APopThatFindsNothingAreNoneOnceItsConsumerExists) {
+TEST_P(RedisEffectsOf, APopThatFindsNothingAreNone) {
+  LogNode leader;
+  leader.lead({"LMPOP 2 a b LEFT", "ZMPOP 2 a b MIN", "LMOVE a b LEFT LEFT"});
+  EXPECT_TRUE(leader.effects.empty());
+}
+
+TEST_P(RedisEffectsOf, AnEmptyGroupReadRepeatItsConsumerAndWakeNoReader) {
   LogNode leader;
   LogNode follower;
-  const std::vector<Line> misses = {"XREADGROUP GROUP g c STREAMS x y > >", "LMPOP 2 a b LEFT",
-                                    "ZMPOP 2 a b MIN", "LMOVE a b LEFT LEFT"};
-  leader.lead({"XGROUP CREATE x g 0 MKSTREAM", "XGROUP CREATE y g 0 MKSTREAM", misses[0]});
+  leader.lead({"XGROUP CREATE x g 0 MKSTREAM", "XGROUP CREATE y g 0 MKSTREAM"});
   expect_to_follow(leader, follower);
+  // Older servers refuse the options of the last two.
+  for (const Line line :
+       {"XREADGROUP GROUP g c STREAMS x y > >", "XREADGROUP GROUP g d CLAIM 9 STREAMS y >",
+        "XREADGROUP GROUP g e MAXCOUNT 9 STREAMS y >"}) {
+    const bool is_refused = leader.lead_one(line).starts_with('-');
+    EXPECT_EQ(leader.effects.empty(), is_refused);
+    for (const Effect& effect : leader.effects) {
+      EXPECT_EQ(elements_added_by(effect.command), 0) << effect.command;
+    }
+    expect_to_follow(leader, follower);
+  }
+  EXPECT_THAT(leader.ask("INFO commandstats"), testing::Not(testing::HasSubstr("xinfo")));
   EXPECT_EQ(follower.ask("XINFO GROUPS y"), leader.ask("XINFO GROUPS y"));
-  leader.lead(misses);
-  EXPECT_TRUE(leader.effects.empty());
 }
 
 TEST_P(RedisEffectsOf, ATrimThatAFollowerCannotRepeatAreMissed) {
