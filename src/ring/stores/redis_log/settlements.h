@@ -22,7 +22,8 @@ namespace kvferry::convergence {
 
 struct RedisLink;
 
-inline constexpr base::Millis kSettlementDelay{2};
+/// A settlement that goes alone costs a sync. This outlasts the pauses of a lone, busy client.
+inline constexpr base::Millis kSettlementDelay{100};
 
 struct Settlement {
   std::vector<Record> records{};
