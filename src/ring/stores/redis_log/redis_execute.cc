@@ -68,6 +68,7 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
   executed_.outcome = StoreOutcome::Done;
   wipes_ = link_.wipes;
   aborts_ = 0;
+  has_unlisted_keys_ = false;
   for (std::size_t step = 0; step < work.steps.size(); ++step) {
     for_each_in(work.steps[step].bytes, decoded_, [this, step] { add_request(step); });
   }
@@ -335,6 +336,10 @@ std::string_view RedisExecute::take_script(const Request& request, std::string_v
     // The wrapper catches the script's errors, so one with a location is the wrapper's own.
     may_have_written =
         !is_redis_error(reply) || reply.find(kScriptLocation) != std::string_view::npos;
+    if (may_have_written && request.may_list_keys) {
+      has_unlisted_keys_ = true;
+      owed_.pending_fields.push_back(pending_field(request));
+    }
   }
   if (may_have_written) {
     effects_.report_opaque(uses_of(request));
@@ -395,8 +400,11 @@ void RedisExecute::settle() {
       append_record_read(lookups_.add(), key.name, key.hash);
     }
   }
-  if (is_provisional_ && link_.session.is_open()) {
+  const bool owes_hard_state = is_provisional_ && link_.session.is_open();
+  if (owes_hard_state) {
     owed_.hard_state = work_.hard_state;
+  }
+  if (owes_hard_state && !has_unlisted_keys_) {
     std::swap(owed_, link_.settlements.of(work_.slot));
     link_.settlements.send_later();
   } else {

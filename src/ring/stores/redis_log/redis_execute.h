@@ -1,8 +1,8 @@
 // RedisExecute: Store::execute() on one Redis server.
 //
 // Reads alone need no transaction and no record. With writes, one transaction reads the old
-// records, and gives the new version to every key that a request may write. That is normally the
-// only round trip. These cases add one:
+// records, and gives the new version to every key that a request may write, except those that a
+// script lists in `kvf:pending`. That is normally the only round trip. These cases add one:
 //
 // - FCALL needs the source of its library first, unless the recorder is known to have it.
 // - The server is about to cache a script whose code it has not yet compiled alone.
@@ -10,6 +10,7 @@
 //   stores the records and the hard state, and the commands follow one by one. Clients'
 //   transactions that could stop halfway are left out, and without forbidden commands the others
 //   get a new attempt.
+// - The wrapper of a script that should have listed its keys has failed.
 // - A script has written an undeclared key whose old version is not among the recent ones.
 // - A write that normally changes its key has failed, and the key gets its old version back. After
 //   other writes, that can wait for the next transaction (settlements.h).
@@ -65,7 +66,8 @@ class RedisExecute : public RedisWork {
     bool is_understood = false;  // It is a built-in command whose keys were found.
     bool is_script = false;
     bool is_wrapped = false;
-    bool is_cached = false;  // The server has got the wrapped text as a script, or its digest.
+    bool may_list_keys = false;  // If it is wrapped, its keys get no version in advance.
+    bool is_cached = false;      // The server has got the wrapped text as a script, or its digest.
     bool wants_resp3 = false;
     std::uint32_t switches = 0;
     bool probes_keys = false;
@@ -101,6 +103,7 @@ class RedisExecute : public RedisWork {
   bool needs_libraries();
   /// Sets Request::script, and counts the calls.
   void wrap_scripts();
+  void version_script_keys(const Request& request);
   bool has_one_script() const;
   /// Refuses all parts of each transaction that has a refused part.
   void discard_transactions();
@@ -166,10 +169,11 @@ class RedisExecute : public RedisWork {
   std::size_t declared_count_ = 0;  // The other `keys_` are undeclared ones of scripts.
   std::deque<std::string> texts_;   // Their names, and refusals.
   std::string name_;
-  std::size_t settled_count_ = 0;  // The first of `records_`, which belong to the previous work.
-  Settlement owed_;                // By this work.
-  bool is_provisional_ = false;    // The transaction stores LogWork::provisional_state.
-  CommandList settlement_;         // `owed_`, if it cannot wait.
+  std::size_t settled_count_ = 0;   // The first of `records_`, which belong to the previous work.
+  Settlement owed_;                 // By this work.
+  bool is_provisional_ = false;     // The transaction stores LogWork::provisional_state.
+  bool has_unlisted_keys_ = false;  // A wrapper has failed, so `kvf:pending` may lack its keys.
+  CommandList settlement_;          // `owed_`, if it cannot wait.
   CommandList lookups_;
   std::string pending_prefix_;
   std::uint64_t listing_number_ = 0;       // From ScriptCatalog::begin_listing().

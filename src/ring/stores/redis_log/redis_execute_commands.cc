@@ -121,6 +121,7 @@ void RedisExecute::add_write(Request& request) {
     }
   }
   request.use_count = static_cast<std::uint32_t>(uses_.size()) - request.uses_begin;
+  request.may_list_keys = request.is_script && request.use_count >= kListedKeysMin;
   // The request has the full names, so key_of() need not store them.
   for (std::size_t i = 0; request.database != 0 && i < decoded_.keys.size(); ++i) {
     key_index(decoded_.keys[i]);
@@ -129,7 +130,22 @@ void RedisExecute::add_write(Request& request) {
     Key& key =
         request.database == 0 ? keys_[key_index(use.name)] : key_of(request.database, use.name);
     key.is_busy = key.is_busy || decoded_.kind == LogRequest::Kind::Update;
-    key.stored = use.is_written ? work_.steps[request.step].version : key.stored;
+    if (use.is_written && !request.may_list_keys) {
+      key.stored = work_.steps[request.step].version;
+    }
+  }
+}
+
+// Only a wrapper can list the keys that a script writes.
+void RedisExecute::version_script_keys(const Request& request) {
+  for (const EffectKey& use : uses_of(request)) {
+    Key& key = key_of(request.database, use.name);
+    if (use.is_written && request.is_wrapped) {
+      key.is_listed = true;
+      link_.copy_room.note_written(key.name, key.hash);
+    } else if (use.is_written) {
+      key.stored = std::max(key.stored, work_.steps[request.step].version);
+    }
   }
 }
 
@@ -155,6 +171,9 @@ void RedisExecute::wrap_scripts() {
     request.is_wrapped = request.script != nullptr && !request.script->text.empty();
     if (request.is_wrapped) {
       ++request.script->calls;
+    }
+    if (request.may_list_keys) {
+      version_script_keys(request);
     }
   }
 }

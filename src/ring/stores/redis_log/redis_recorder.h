@@ -39,6 +39,10 @@ inline constexpr std::size_t kWrappedScriptBytesMax = std::size_t{16} << 20;
 /// also the limit for the script's messages.
 inline constexpr std::size_t kScriptEffectBytesMax = std::size_t{16} << 20;
 
+/// A script with this many keys also lists the declared ones that it writes in `kvf:pending`. That
+/// is cheaper than giving all a new version, and then giving most of them the old one back.
+inline constexpr std::size_t kListedKeysMin = 5;
+
 inline constexpr std::string_view kDeclaredKeysOnly = "-";
 /// A server answers this command with NOSCRIPT. It replaces an EVALSHA whose body the node lacks,
 /// because that script could not be recorded. The client then sends the script again.

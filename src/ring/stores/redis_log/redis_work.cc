@@ -203,7 +203,7 @@ bool RedisWork::note_write_ban(std::string_view reply) {
 
 void RedisWork::spoil_keys() {
   for (const Key& key : keys_) {
-    if (!key.stored.is_zero() || key.is_changed) {
+    if (!key.stored.is_zero() || key.is_changed || key.is_listed) {
       link_.spoiled_keys.emplace_back(key.name);
     }
   }

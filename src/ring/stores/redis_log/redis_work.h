@@ -58,8 +58,9 @@ class RedisWork {
     Version stored{};   // What add_records() writes, unless it is zero.
     Version current{};  // On the leader, the version after the effects so far.
     bool is_changed = false;
-    bool is_known = false;  // `current` was set without reading the record.
-    bool is_busy = false;   // An update has it, so its version is worth remembering.
+    bool is_listed = false;  // A script may change it, and then lists it in `kvf:pending`.
+    bool is_known = false;   // `current` was set without reading the record.
+    bool is_busy = false;    // An update has it, so its version is worth remembering.
   };
 
   explicit RedisWork(RedisLink& link) noexcept : link_(link) {}

@@ -147,6 +147,7 @@ LuaValues lua_constants() {
           {"K_FIELD_BYTES", number(kPendingFieldBytes)},
           {"K_FIELD_COMMANDS",
            " copy hexpire hexpireat hgetex hpersist hpexpire hpexpireat hsetex rename renamenx "},
+          {"K_LISTED_KEYS_MIN", number(kListedKeysMin)},
           {"K_MARK", std::string(kDatabaseMark)},
           {"K_MARK_BYTE", number(static_cast<unsigned char>(kDatabaseMark.front()))},
           {"K_ABSENT", number(kAbsent)},

@@ -1,11 +1,16 @@
 -- Returns the report. Lua cannot find the records of undeclared keys, so it stores commands that name them in
 -- kvf:pending. If the writes are too large to report, that value names all written keys, and replaces the calls.
+-- It also names them all if the script declares many keys, because those get no version in advance.
 -- luacheck: read globals bytes guessed keys mode result terms, globals count log report written
 
 if mode == 'unordered' then return result end
 local copies = bytes > K_BYTES_MAX
-for i = 1, copies and 0 or #keys do
-  if written[keys[i]] then written[keys[i]] = nil end
+if #keys >= K_LISTED_KEYS_MIN then
+  for i = 1, guessed and #keys or 0 do written[keys[i]] = true end
+elseif not copies then
+  for i = 1, #keys do
+    if written[keys[i]] then written[keys[i]] = nil end
+  end
 end
 if guessed or next(written) then
   local database = terms:match('^%d+', K_DATABASE_AT)

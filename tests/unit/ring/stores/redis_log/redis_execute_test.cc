@@ -81,6 +81,45 @@ TEST_P(RedisLog, TheHardStateIsProvisionalUntilTheRecordsAreCorrected) {
   EXPECT_EQ(node.step_of("changed"), 2U);
 }
 
+TEST_P(RedisLog, AScriptWithManyKeysVersionsOnlyThoseThatItWrites) {
+  LogNode leader;
+  LogNode follower;
+  leader.provisional_state = "provisional";
+  const Line script{"EVAL", "redis.call('INCR', KEYS[2])", "5", "a", "b", "c", "d", "e"};
+  leader.lead({"SET a 1", "SET b 1", script});
+  expect_to_follow(leader, follower);
+  leader.lead({script, "SET c 1"});
+  expect_to_follow(leader, follower);
+
+  // The connection ends before the records are written.
+  leader.lead({script, "SELECT 2", script});
+  leader.ask("CLIENT KILL TYPE normal");
+  EXPECT_THAT(leader.hard_state_after_restart(), ElementsAre("provisional"));
+  EXPECT_EQ(leader.step_of("a"), 1U);
+  EXPECT_EQ(leader.step_of("b"), 3U);
+  EXPECT_EQ(leader.step_of(key_name(2, "b")), 3U);
+  EXPECT_EQ(leader.step_of("c"), 2U);
+  EXPECT_EQ(leader.step_of("d"), 0U);
+}
+
+TEST_P(RedisLog, AnUnwrappedOrFailingScriptWithManyKeysLeavesNoOldVersion) {
+  LogNode node;
+  node.provisional_state = "provisional";
+  node.ask({"FUNCTION", "LOAD",
+            "#!lua name=l\nredis.register_function('f', function() redis.call('INCR', 'b') end)"});
+  node.ask("ACL SETUSER default -function");  // The node cannot wrap what it cannot list.
+  node.lead_one("FCALL f 5 a b c d e");
+  node.ask("CLIENT KILL TYPE normal");
+  EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("provisional"));
+  EXPECT_EQ(node.step_of("b"), 1U);
+
+  const Line script{"EVAL", "redis.call('INCR', 'b') error('stop')", "5", "a", "b", "c", "d", "e"};
+  node.lead_one(script);
+  node.ask("CLIENT KILL TYPE normal");
+  node.hard_state_after_restart();
+  EXPECT_EQ(node.step_of("b"), 2U);
+}
+
 TEST_P(RedisLog, OtherOperationsSeeOnlySettledRecords) {
   LogNode node;
   rig::Awaited<LogExecuted> executed;
