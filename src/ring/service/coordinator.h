@@ -96,6 +96,7 @@ class Coordinator final : public call::Target,
   Way classify(const memcache::Request& request, const LevelOverride& wanted) override;
   void send_in_turn(call::Call& call, const redis::Request& request, const Way& way) override;
   void send_in_turn(call::Call& call, const memcache::Request& request, const Way& way) override;
+  bool has_one_range() const override { return ring().group_count() == 1; }
 
   /// Where a key belongs, and the levels that a client has for it.
   struct Destination {

@@ -37,6 +37,7 @@ class RequestBatcher::PartAppender final : public call::Target {
                              .command = part.bytes};
     batcher_.append(lane_, call, request,
                     {.level = whole_.level, .path = whole_.path, .may_log = whole_.may_log});
+    lane_.items.back().number = whole_.number;
   }
 
  private:
@@ -102,6 +103,15 @@ RequestBatcher::Backlog RequestBatcher::backlog_of(call::ClientId id) {
   return client.unlogged != 0 ? Backlog::Unlogged : Backlog::Following;
 }
 
+bool RequestBatcher::has_open_before(call::ClientId id, std::uint64_t number) {
+  for (const Lane* lane = clients_.of(id, id).lanes; lane != nullptr; lane = lane->next_of_client) {
+    if (lane->answered < lane->items.size() && lane->items[lane->answered].number < number) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void RequestBatcher::add(call::Call& call, const LogRequest& request, const Terms& terms) {
   if (call.origin.trace != 0) [[unlikely]] {
     call::trace_call(call, call::Callee::ConvergenceEngine, {});
@@ -118,6 +128,7 @@ void RequestBatcher::append(Lane& lane, call::Call& call, const LogRequest& requ
   const RequestTraits& traits = terms.traits;
   const auto compound_kind = traits.is_read ? LogRequest::Kind::Read : LogRequest::Kind::Update;
   lane.items.push_back({.call = &call,
+                        .number = next_number_++,
                         .bytes = bytes,
                         .kind = traits.is_compound ? compound_kind : request.kind,
                         .level = terms.level,
@@ -301,6 +312,7 @@ void RequestBatcher::finish_run(Lane& lane, Decoder& replies) {
     std::string_view reply;
     replies.get(reply);
     answer(*lane.client, lane.items[i], Outcome::Done, reply);
+    note_answered(lane, i + 1);
   }
   advance(lane);
 }
@@ -336,6 +348,9 @@ void RequestBatcher::finish_failed_run(Lane& lane, Decoder& replies, const Batch
       again.requests += encoded;
     } else {
       answer(*lane.client, item, outcomes[i], reply);
+      if (again.items.empty()) {
+        note_answered(lane, i + 1);
+      }
     }
   }
   lane.items.insert(lane.items.begin() + run.size, again.items.begin(), again.items.end());
@@ -380,7 +395,13 @@ void RequestBatcher::answer(Client& client, Item item, Outcome outcome, std::str
                 outcome, reply, is_redis_);
 }
 
+void RequestBatcher::note_answered(Lane& lane, std::size_t count) {
+  lane.answered = count;
+  on_progress_(lane.client->id);
+}
+
 void RequestBatcher::advance(Lane& lane) {
+  lane.answered = 0;
   lane.items.erase(lane.items.begin(), lane.items.begin() + lane.run.size);
   lane.begin += lane.run.bytes;
   if (2 * lane.begin >= lane.requests.size()) {

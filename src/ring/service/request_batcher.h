@@ -97,6 +97,10 @@ class RequestBatcher {
   void on_client_idle(base::Callback<void(call::ClientId)> handler) {
     on_client_idle_ = std::move(handler);
   }
+  /// `handler` runs between two answers to a client, if has_open_before() may have changed.
+  void on_progress(base::Callback<void(call::ClientId)> handler) {
+    on_progress_ = std::move(handler);
+  }
   /// Copies `request`. The call is never answered before this returns.
   void add(call::Call& call, const LogRequest& request, const Terms& terms);
   /// Declares that the ranges have new numbers from now on.
@@ -105,11 +109,16 @@ class RequestBatcher {
   void flush() { submit_ready(false); }
 
   Backlog backlog_of(call::ClientId id);
+  /// Requests are numbered in the order of add().
+  std::uint64_t next_number() const noexcept { return next_number_; }
+  /// Whether the client has an unanswered request with a lower number.
+  bool has_open_before(call::ClientId id, std::uint64_t number);
   bool is_idle() const noexcept { return busy_lanes_ == 0; }
 
  private:
   struct Item {
     call::Call* call = nullptr;
+    std::uint64_t number = 0;
     std::size_t bytes = 0;  // Of the encoded request.
     LogRequest::Kind kind = LogRequest::Kind::Read;
     ring::Consistency level = ring::Consistency::DcOne;
@@ -149,6 +158,7 @@ class RequestBatcher {
     std::string requests{};  // Those of `items` start at `begin`.
     std::size_t begin = 0;
     Run run{};
+    std::size_t answered = 0;  // The first of `items`, while the run is being answered.
     Lane* next_in_batch = nullptr;
     Lane* next_of_client = nullptr;
   };
@@ -191,6 +201,8 @@ class RequestBatcher {
   bool divide(Lane& lane, const Item& item, std::string_view encoded);
   void forget(Client& client, const Item& item);
   void answer(Client& client, Item item, Outcome outcome, std::string_view reply);
+  /// Notes that the lane's first `count` requests have their answers.
+  void note_answered(Lane& lane, std::size_t count);
   /// Drops the lane's run, and schedules or frees the lane.
   void advance(Lane& lane);
 
@@ -198,6 +210,7 @@ class RequestBatcher {
   call::CallPool& calls_;
   BatchTarget& target_;
   base::Callback<void(call::ClientId)> on_client_idle_ = [](call::ClientId /*id*/) {};
+  base::Callback<void(call::ClientId)> on_progress_ = [](call::ClientId /*id*/) {};
   SteppedCharge charge_;
   ClientTable<Client> clients_;
   base::ObjectPool<Lane> lanes_;
@@ -207,6 +220,7 @@ class RequestBatcher {
   net::Timer gather_timer_{net::Timer::Callback::to<&RequestBatcher::on_iteration_end>(this)};
   std::vector<LatestBatch> latest_batches_;  // Two for each range.
   std::size_t busy_lanes_ = 0;
+  std::uint64_t next_number_ = 0;
   std::uint64_t ring_ = 0;
   bool is_redis_;
 };

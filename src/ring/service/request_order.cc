@@ -1,24 +1,38 @@
 #include "ring/service/request_order.h"
 
+#include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "core/base/check.h"
 #include "core/call/relay.h"
 #include "core/protocol/memcache/effect.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/effect.h"
 
 namespace kvferry::convergence {
 namespace {
 
+const redis::Request& redis_of(const request::HeldRequest& held) {
+  const redis::Request* const request = held.redis().request;
+  KVF_CHECK(request != nullptr);  // Transactions come through run_batched().
+  return *request;
+}
+
 template <typename Visit>
 void visit_held(const request::HeldRequest& request, Visit visit) {
   if (request.is_redis()) {
-    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): it is not a transaction
-    visit(*request.redis().request);
+    visit(redis_of(request));
   } else {
     visit(request.memcache());
   }
+}
+
+bool scans_elements(const redis::Request& request) {
+  const redis::CommandId id = request.command.id;
+  return (id == redis::Id::Hscan || id == redis::Id::Sscan || id == redis::Id::Zscan) &&
+         request.args.size() > 1;
 }
 
 }  // namespace
@@ -64,6 +78,8 @@ class RequestOrder::Relayed final : public call::Relay {
 RequestOrder::RequestOrder(call::CallPool& calls, RequestBatcher& batcher)
     : calls_(calls), batcher_(batcher) {
   batcher_.on_client_idle([this](call::ClientId id) { release_held(id); });
+  // A message must leave before the answer to a later transaction publishes the messages of that.
+  batcher_.on_progress([this](call::ClientId id) { release_deferred(id); });
 }
 
 RequestOrder::~RequestOrder() {
@@ -97,13 +113,19 @@ void RequestOrder::send_or_hold(call::Call& call, const Request& request,
       run(*mode, call, request, way);
       return;
     }
+    if constexpr (std::is_same_v<Request, redis::Request>) {
+      if (may_defer(request, way)) {
+        defer(std::make_unique<Held>(call, request, wanted));
+        return;
+      }
+    }
   }
   hold(std::make_unique<Held>(call, request, wanted));
 }
 
 void RequestOrder::run_batched(call::Call& call, std::size_t bytes, base::Callback<void()> add) {
   const call::ClientId id = call.origin.client;
-  if (!client_of(id).is_holding() && may_run(id, Mode::Batch, batcher_.backlog_of(id))) {
+  if (!client_of(id).is_holding() && may_run_batched(id)) {
     add();
   } else {
     hold(std::make_unique<Held>(call, bytes, std::move(add)));
@@ -135,6 +157,11 @@ std::optional<RequestOrder::Mode> RequestOrder::admit(call::ClientId id, const R
   } else if (path == ring::Path::Direct) {
     mode = mode_of(request);
   }
+  if constexpr (std::is_same_v<Request, redis::Request>) {
+    if (mode == Mode::Batch && deferred_count_ != 0 && !may_pass(client_of(id), request)) {
+      return std::nullopt;
+    }
+  }
   return may_run(id, mode, backlog) ? std::optional(mode) : std::nullopt;
 }
 
@@ -142,11 +169,74 @@ bool RequestOrder::may_run(call::ClientId id, Mode mode, RequestBatcher::Backlog
   if (!is_open_ || backlog == RequestBatcher::Backlog::Stale) {
     return false;
   }
-  // A counted read may itself be in a batch, if the nearest replica cannot serve it.
-  if (const Client& client = client_of(id); client.running != 0) {
-    return mode == client.mode && mode != Mode::Alone;
+  const Client& client = client_of(id);
+  if (mode == Mode::Batch) {
+    return client.running == 0 || client.mode == Mode::Publish;
   }
-  return mode == Mode::Batch || backlog == RequestBatcher::Backlog::None;
+  if (!client.deferred.empty()) {
+    return false;
+  }
+  if (client.running == 0) {
+    return backlog == RequestBatcher::Backlog::None;
+  }
+  // A counted read may itself be in a batch, if the nearest replica cannot serve it.
+  const bool is_behind_batch = mode == Mode::Publish ? backlog != RequestBatcher::Backlog::None
+                                                     : RequestBatcher::is_leading(backlog);
+  return mode == client.mode && mode != Mode::Alone && !is_behind_batch;
+}
+
+bool RequestOrder::may_pass(const Client& client, const redis::Request& request) const {
+  if (request.command.key_rule == redis::KeyRule::Script) {
+    return may_any_pass(client);
+  }
+  const auto is_scanned = [&](std::string_view word) { return client.scanned.contains(word); };
+  return client.scanned.empty() || std::ranges::none_of(request.args, is_scanned);
+}
+
+// The batches of different ranges end in any order.
+bool RequestOrder::may_any_pass(const Client& client) const {
+  return client.deferred.empty() || (client.scanned.empty() && target_->has_one_range());
+}
+
+bool RequestOrder::may_run_batched(call::ClientId id) {
+  return may_run(id, Mode::Batch, batcher_.backlog_of(id)) && may_any_pass(client_of(id));
+}
+
+bool RequestOrder::may_defer(const redis::Request& request, const ring::Way& way) const {
+  return is_open_ && way.path == ring::Path::Direct &&
+         (request.command.has(redis::Trait::Publishes) || scans_elements(request));
+}
+
+void RequestOrder::defer(std::unique_ptr<Held> held) {
+  const call::ClientId id = held->call.origin.client;
+  Client& client = client_of(id);
+  if (const redis::Request& request = redis_of(held->request); scans_elements(request)) {
+    client.scanned.emplace(request.args[1]);
+  }
+  held->batched_before = batcher_.next_number();
+  client.deferred.push_back(std::move(held));
+  ++deferred_count_;
+  release_deferred(id);  // The batcher may be just answering the client's last request.
+}
+
+void RequestOrder::release_deferred(call::ClientId id) {
+  if (deferred_count_ == 0) {
+    return;
+  }
+  Client& client = client_of(id);
+  client.deferred.release(
+      [&](const Held& held) {
+        return (client.running == 0 || client.mode == mode_of(redis_of(held.request))) &&
+               !batcher_.has_open_before(id, held.batched_before);
+      },
+      [&](std::unique_ptr<Held> held) {
+        --deferred_count_;
+        const redis::Request& request = redis_of(held->request);
+        if (scans_elements(request)) {
+          client.scanned.erase(client.scanned.find(request.args[1]));
+        }
+        run(mode_of(request), held->call, request, target_->classify(request, held->wanted));
+      });
 }
 
 template <typename Request>
@@ -178,6 +268,7 @@ void RequestOrder::hold(std::unique_ptr<Held> held) {
 }
 
 void RequestOrder::release_held(call::ClientId id) {
+  release_deferred(id);
   if (held_count_ == 0) {
     return;
   }
@@ -186,13 +277,13 @@ void RequestOrder::release_held(call::ClientId id) {
   client_of(id).held.release(
       [&](const Held& held) {
         if (held.add) {
-          return may_run(id, Mode::Batch, batcher_.backlog_of(id));
+          return may_run_batched(id);
         }
         visit_held(held.request, [&](const auto& request) {
           way = target_->classify(request, held.wanted);
           mode = admit(id, request, way.path);
         });
-        return mode.has_value();
+        return mode || (held.request.is_redis() && may_defer(redis_of(held.request), way));
       },
       [&](std::unique_ptr<Held> held) {
         --held_count_;
@@ -201,6 +292,8 @@ void RequestOrder::release_held(call::ClientId id) {
         } else if (mode) {
           visit_held(held->request,
                      [&](const auto& request) { run(*mode, held->call, request, way); });
+        } else {
+          defer(std::move(held));
         }
       });
 }

@@ -10,6 +10,11 @@
 //   - PUBLISH and SPUBLISH.
 // Any other request runs alone.
 //
+// Messages and the pages of HSCAN, SSCAN and ZSCAN are deferred instead: they wait for the earlier
+// requests, while later ones join those in their batches. Otherwise a pipeline that alternates them
+// with writes would need one commit for each write. No request passes a scan whose key it may
+// write, and none passes a message that its own messages could overtake.
+//
 // Threads: one worker.
 // Lifetime: The arguments of the constructor must outlive this object, and a call must live until
 //           its reply. A request that has to wait is copied.
@@ -17,8 +22,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
 #include <vector>
 
 #include "core/base/object_pool.h"
@@ -45,6 +53,7 @@ class OrderedTarget {
                             const ring::Way& way) = 0;
   virtual void send_in_turn(call::Call& call, const memcache::Request& request,
                             const ring::Way& way) = 0;
+  virtual bool has_one_range() const = 0;
 
  protected:
   ~OrderedTarget() = default;
@@ -66,7 +75,9 @@ class RequestOrder final : private call::ReplySink {
   /// Runs `add`, which passes `call` to the batcher, when a request for a batch would have its
   /// turn. Until then `bytes` are charged to `memory_limit`.
   void run_batched(call::Call& call, std::size_t bytes, base::Callback<void()> add);
-  bool is_idle() const noexcept { return relayed_ == 0 && held_count_ == 0 && batcher_.is_idle(); }
+  bool is_idle() const noexcept {
+    return relayed_ == 0 && held_count_ == 0 && deferred_count_ == 0 && batcher_.is_idle();
+  }
 
  private:
   /// Requests of the same mode run together, except for Alone.
@@ -84,18 +95,22 @@ class RequestOrder final : private call::ReplySink {
     call::Call& call;
     request::HeldRequest request;
     ring::LevelOverride wanted;
+    std::uint64_t batched_before = 0;  // RequestBatcher::next_number() when it was deferred.
     // Those of run_batched(), which take the place of the request.
     std::size_t bytes = 0;
     base::Callback<void()> add;
   };
   struct Client {
-    explicit Client(base::MemoryBudget& budget) : held(budget) {}
+    explicit Client(base::MemoryBudget& budget) : held(budget), deferred(budget) {}
     bool is_holding() const noexcept { return !held.empty() || held.is_releasing(); }
-    bool is_idle() const noexcept { return running == 0 && !is_holding(); }
+    bool is_deferring() const noexcept { return !deferred.empty() || deferred.is_releasing(); }
+    bool is_idle() const noexcept { return running == 0 && !is_holding() && !is_deferring(); }
 
     std::uint32_t running = 0;  // The unanswered requests of any mode but Batch,
     Mode mode = Mode::Read;     // which all have this one.
     request::ClientQueue<Held> held;
+    request::ClientQueue<Held> deferred;              // They precede all of `held`.
+    std::multiset<std::string, std::less<>> scanned;  // The keys of the scans among them.
   };
 
   static Mode mode_of(const redis::Request& request);
@@ -108,6 +123,14 @@ class RequestOrder final : private call::ReplySink {
   template <typename Request>
   std::optional<Mode> admit(call::ClientId id, const Request& request, ring::Path path);
   bool may_run(call::ClientId id, Mode mode, RequestBatcher::Backlog backlog);
+  /// Whether a request for a batch may pass the client's deferred ones.
+  bool may_pass(const Client& client, const redis::Request& request) const;
+  /// The same for a script or a transaction, which may write any key and publish messages.
+  bool may_any_pass(const Client& client) const;
+  bool may_run_batched(call::ClientId id);
+  bool may_defer(const redis::Request& request, const ring::Way& way) const;
+  void defer(std::unique_ptr<Held> held);
+  void release_deferred(call::ClientId id);
   template <typename Request>
   void run(Mode mode, call::Call& call, const Request& request, const ring::Way& way);
   void hold(std::unique_ptr<Held> held);
@@ -125,6 +148,7 @@ class RequestOrder final : private call::ReplySink {
   RequestBatcher& batcher_;
   ClientTable<Client> clients_;
   std::size_t held_count_ = 0;
+  std::size_t deferred_count_ = 0;
   std::size_t relayed_ = 0;
   std::vector<call::ClientId> behind_gate_;  // The clients that wait for open().
   base::ObjectPool<Relayed> relays_;

@@ -95,6 +95,28 @@ def test_a_message_follows_the_earlier_writes_of_its_publisher(ring):
             assert int(payload(subscriber)) <= int(reader.value("GET", "result"))
 
 
+def test_messages_keep_their_order_among_transactions(ring):
+    lines = ["SET order 1", "PUBLISH mixed {0}", "MULTI", "SET other 1", "PUBLISH mixed {1}", "EXEC"]
+    with subscribed(ring.client(ring.nodes[1]), "mixed") as subscriber, ring.client(ring.nodes[0]) as publisher:
+        publisher.send(b"".join(request(*line.format(at, at + 1).split()) for at in range(0, 40, 2) for line in lines))
+        assert [int(payload(subscriber)) for _ in range(40)] == list(range(40))
+
+
+@pytest.mark.parametrize("ring", ["redis"], indirect=True)
+@pytest.mark.parametrize("between", ["PUBLISH news {0}", "SELECT {0}", "SSCAN members 0"])
+def test_a_command_between_pipelined_writes_does_not_make_them_commit_singly(ring, between):
+    def transactions() -> int:
+        with ring.leader().store.client() as store:
+            return int(re.search(rb"cmdstat_exec:calls=(\d+)", store.value("INFO", "commandstats"))[1])
+
+    with ring.client(ring.nodes[0]) as client:
+        assert client.value("SET", "count", 0) == b"OK"
+        before = transactions()
+        client.send(b"".join(request("INCR", "count") + request(*between.format(at % 2).split()) for at in range(100)))
+        assert not [reply for reply in (client.receive_reply() for _ in range(200)) if reply.startswith(b"-")]
+        assert transactions() - before < 20
+
+
 @pytest.mark.parametrize("ring", ["redis"], indirect=True)
 def test_a_message_crosses_databases(ring):
     with subscribed(ring.client(ring.nodes[0]), "any") as subscriber, ring.client(ring.nodes[1]) as publisher:

@@ -33,7 +33,9 @@ std::string RespConnection::local_address() const {
 }
 
 void RespConnection::set_database(std::uint32_t database) {
-  if (database != database_) {
+  // A pool has separate connections for each database, but a ring orders all requests of a client.
+  const bool keeps_order = options().is_ring && !options().is_routed && own_target_ == nullptr;
+  if (database != database_ && !keeps_order) {
     hold_later_requests();
   }
   database_ = database;

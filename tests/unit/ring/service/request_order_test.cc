@@ -33,6 +33,13 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
     call::Call& call = calls_.acquire_child(call::Origin{.client = client}, *this);
     order_.send(call, ring::RingRequest(ring::read_words(text)).request(), {});
   }
+  void send_all(const Texts& texts) {
+    order_.open();
+    for (const std::string& text : texts) {
+      send(text);
+    }
+    batcher_.flush();
+  }
   /// Answers the earliest running request with this text.
   void finish(std::string_view text) {
     const auto found =
@@ -50,14 +57,18 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
     return texts;
   }
 
+  bool has_one_range() const override { return has_one_range_; }
   void send_in_turn(call::Call& call, const redis::Request& request,
-                    const ring::Way& /*way*/) override {
+                    const ring::Way& way) override {
     std::string text;
     for (const std::string_view word : request.args) {
       text.append(text.empty() ? "" : " ").append(word);
     }
     started_.push_back(text);
-    if (answers_at_once_) {
+    if (way.path == ring::Path::Log) {
+      batcher_.add(call, {.kind = LogRequest::Kind::Update, .command = request.bytes},
+                   {.range = request.args.back() == "far" ? 1U : 0U});
+    } else if (answers_at_once_) {
       call::answer(call, "+OK\r\n", memcache::ReplyCode::Ok);
     } else {
       running_.emplace_back(std::move(text), &call);
@@ -67,10 +78,14 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
                     const ring::Way& /*way*/) override {
     FAIL();
   }
-  /// The keys that begin with `plain` have no versions, and all other requests are direct.
+  /// The keys that begin with `plain` have no versions, and SADD and EVAL need a log. All other
+  /// requests are direct.
   ring::Way classify(const redis::Request& request,
                      const ring::LevelOverride& /*wanted*/) override {
     ++classified_;
+    if (request.args[0] == "SADD" || request.args[0] == "EVAL") {
+      return {.path = ring::Path::Log};
+    }
     const bool is_plain = request.args.size() > 1 && request.args[1].starts_with("plain");
     return {.path = is_plain ? ring::Path::Unversioned : ring::Path::Direct};
   }
@@ -78,7 +93,10 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
                      const ring::LevelOverride& /*wanted*/) override {
     return {};
   }
-  call::Flow on_reply(call::Call& call, const call::ReplyPart& /*part*/) override {
+  call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override {
+    if (part.bytes.starts_with("+EVAL")) {
+      started_.emplace_back("the script's messages");
+    }
     calls_.release(call);
     return call::Flow::Continue;
   }
@@ -92,6 +110,7 @@ class RequestOrderTest : public testing::Test, public OrderedTarget, public call
   Texts started_;
   int classified_ = 0;
   bool answers_at_once_ = false;
+  bool has_one_range_ = true;
 };
 
 TEST_F(RequestOrderTest, HoldsEverythingUntilItIsOpened) {
@@ -168,6 +187,62 @@ TEST_F(RequestOrderTest, RunsARequestWithoutKeysAlone) {
     EXPECT_EQ(running(), Texts{text});
     finish(text);
   }
+}
+
+TEST_F(RequestOrderTest, PublishesAfterTheEarlierWritesWithoutHoldingTheLaterOnes) {
+  send_all({"PUBLISH c 0", "SADD a 1", "PUBLISH c 1", "SADD a 2", "PUBLISH c 2"});
+  send_all({"SADD a 3", "PUBLISH c 3", "DBSIZE"});
+  EXPECT_EQ(batches_.open.at(0).commands, (Texts{"SADD a 1", "SADD a 2"}));
+  EXPECT_EQ(running(), Texts{"PUBLISH c 0"});
+  batches_.finish(0);
+  EXPECT_EQ(running(), (Texts{"PUBLISH c 0", "PUBLISH c 1", "PUBLISH c 2"}));
+  batcher_.flush();
+  batches_.finish(0);
+  EXPECT_EQ(running().back(), "PUBLISH c 3");
+}
+
+TEST_F(RequestOrderTest, PublishesAfterTheEarlierWritesOfAllRanges) {
+  has_one_range_ = false;
+  send_all({"SADD a far", "SADD a 1", "PUBLISH c 1", "EVAL publish 0"});
+  ASSERT_EQ(batches_.open.at(0).commands, Texts{"SADD a 1"});
+  batches_.finish(0);
+  EXPECT_EQ(running(), Texts{});
+  batches_.finish(0);
+  EXPECT_EQ(started_, (Texts{"SADD a far", "SADD a 1", "PUBLISH c 1", "EVAL publish 0"}));
+  batcher_.flush();
+  batches_.finish(0);
+}
+
+TEST_F(RequestOrderTest, KeepsTheOrderOfMessagesAndScriptsInOneBatch) {
+  send_all({"SADD a 1", "PUBLISH c 1", "EVAL publish 0", "PUBLISH c 2"});
+  started_.clear();
+  batches_.finish(0);
+  EXPECT_EQ(started_, (Texts{"PUBLISH c 1", "the script's messages", "PUBLISH c 2"}));
+}
+
+TEST_F(RequestOrderTest, LetsOnlyTheWritesOfOtherKeysPassAScan) {
+  for (const char* const write : {"SADD s 2", "EVAL write 0"}) {
+    send_all({"SADD s 1", "SSCAN s 0", "SADD a 1", "SSCAN s 0", write});
+    EXPECT_EQ(batches_.open.at(0).commands, (Texts{"SADD s 1", "SADD a 1"}));
+    EXPECT_EQ(running(), Texts{});
+    batches_.finish(0);
+    finish("SSCAN s 0");
+    EXPECT_EQ(started_.back(), "SSCAN s 0");
+    finish("SSCAN s 0");
+    EXPECT_EQ(started_.back(), write);
+    batcher_.flush();
+    batches_.finish(0);
+  }
+}
+
+TEST_F(RequestOrderTest, LetsNoReadJoinAScanThatAnOpenWriteHasPassed) {
+  send_all({"SADD s 1", "SSCAN s 0"});
+  send("SADD a 1");
+  batches_.finish(0);
+  send_all({"DBSIZE"});
+  EXPECT_EQ(running(), Texts{"SSCAN s 0"});
+  batches_.finish(0);
+  EXPECT_EQ(running(), (Texts{"SSCAN s 0", "DBSIZE"}));
 }
 
 TEST_F(RequestOrderTest, SurvivesALongQueueThatIsAnsweredAtOnce) {
