@@ -58,7 +58,8 @@ add_executable(convergence_sim_test
   scripted_faults_test.cc
   serial_history_test.cc
   urgent_purge_test.cc
-  waits_test.cc)
+  waits_test.cc
+  lifetimes_test.cc)
 kvferry_batched(convergence_sim_test)
 target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_sanitized})
 target_compile_options(convergence_sim_test PRIVATE ${sim_options})
