@@ -126,7 +126,7 @@ def _watched_run(ring, leader, visits: list, rate: int, check) -> tuple:
 def endure(ring, visits: list, rate: int, leader=None, check=list) -> list:
     """Sends the visits to the leader of a ring of one range, and returns their replies.
 
-    There must be no election, and one follower must always be able to lead. `check` is called meanwhile, and returns further faults.
+    There must be no election, and one follower must always be able to lead. `check` runs meanwhile, and returns further faults.
     """
     for _ in range(ATTEMPTS):
         if leader:

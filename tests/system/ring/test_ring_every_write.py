@@ -21,6 +21,8 @@ RATE = 200
 VISITS_MIN = 800
 LIFE_MS = 90  # A follower does not rely on a key that has so little time left.
 SHARED_KEY_SETS = 2
+# Outside a transaction a key may expire before its command, which can then fail as it does on any server.
+MISSING_KEY = re.compile("no such key|NOGROUP|key to exist|not exist|could not decode", re.IGNORECASE)
 
 
 def listed(name: str) -> list:
@@ -30,13 +32,13 @@ def listed(name: str) -> list:
 
 SETUP = [*listed("kKeys"), ["SET", "@n", "3"]]
 FORMS = [*listed("kForms"), ["EVAL", "return redis.call('INCR', KEYS[1])", "1", "@s"]]
-# The durable store has only strings, so the commands for keys of any type also run on those.
-FORMS += [["@n" if word in ("@l", "@h") else word for word in form] for form in FORMS
-          if ROWS[name_of(form)]["group"] == "generic" and form[0] != "SORT" and {"@l", "@h"} & set(form)]
+# The durable store has only strings, and a hash can vanish with its fields. The commands for keys of any type run on both.
+FORMS += [[key if word in ("@l", "@h") else word for word in form] for form in FORMS for key in ("@n", "@h")
+          if ROWS[name_of(form)]["group"] == "generic" and form[0] != "SORT" and {"@l", "@h"} & set(form) and key not in form]
 LIBRARY = "#!lua name=every\nredis.register_function('bump', function(keys) return redis.call('INCR', keys[1]) end)"
 # No transaction may contain these, and each relies on the one before it.
-FUNCTIONS = [["FUNCTION", "LOAD", "REPLACE", LIBRARY], ["FUNCTION", "DELETE", "every"], ["FUNCTION", "RESTORE", "LIBRARIES", "REPLACE"],
-             ["FUNCTION", "FLUSH"]]
+FUNCTIONS = [["FUNCTION", "LOAD", "REPLACE", LIBRARY], ["FUNCTION", "DELETE", "every"],
+             ["FUNCTION", "RESTORE", "LIBRARIES", "REPLACE"], ["FUNCTION", "FLUSH"]]
 # A flush replaces the ring's logs, and a new log begins with an election. It must still fail no request.
 FLUSHES = [["FLUSHDB"], ["FLUSHALL"]]
 REFUSED = {
@@ -53,7 +55,8 @@ REFUSED = {
 def test_each_write_command_of_the_table_has_a_case_or_a_reason_for_its_refusal():
     writes = {row["name"] for row in command_rows() if "write" in row["flags"].split()}
     assert "set" in writes
-    assert not writes - {name_of(words) for words in [*FORMS, *FUNCTIONS, *FLUSHES, *map(str.split, REFUSED)]}, "add these to write_forms.h"
+    covered = {name_of(words) for words in [*FORMS, *FUNCTIONS, *FLUSHES, *map(str.split, REFUSED)]}
+    assert not writes - covered, "add these to write_forms.h"
 
 
 class Cases:
@@ -86,7 +89,8 @@ class Cases:
 
         The transactions share their keys, so a key keeps changing while a follower fetches it.
         """
-        cases = [*itertools.product(self.forms, ["expiring", "lasting"]), *itertools.product(self.field_forms, ["fields"])]
+        cases = [*itertools.product(self.forms, ["expiring", "lasting"]),
+                 *itertools.product(self.field_forms, ["fields", "fields_and_key"])]
         chosen = []
         for number, (form, life) in enumerate(cases * -(-VISITS_MIN // (2 * len(cases)))):
             chosen.append((transaction(*visit(form, "shared%d" % (number // 2 % SHARED_KEY_SETS), life)), True))
@@ -100,7 +104,9 @@ def visit(form: list, tag: str, life: str) -> list:
     commands = [["DEL", *keys], *(words for words in SETUP if set(words) & set(keys))]
     if life == "expiring":
         commands += [["PEXPIRE", key, str(LIFE_MS)] for key in keys]
-    elif life == "fields":
+    if life == "fields_and_key":
+        commands += [["EXPIRE", key, "600"] for key in keys]
+    if life.startswith("fields"):
         commands += [["HPEXPIRE", key, str(LIFE_MS), "FIELDS", "2", "a", "b"] for key in keys if key in ("@h", "@mixed")]
     return [["{%s}%s" % (tag, word) if word[:1] == "@" else word for word in words] for words in [*commands, form]]
 
@@ -108,11 +114,8 @@ def visit(form: list, tag: str, life: str) -> list:
 def check_every_write(ring, cases: Cases):
     visits, must_succeed = zip(*cases.visits())
     replies = endure(ring, visits, RATE)
-    # Outside a transaction a key may expire before its command, which can then fail as it does on any server.
-    failures = [(commands, errors) for commands, is_checked, errors in zip(visits, must_succeed, map(errors_in, replies))
-                if errors and (is_checked or not all(re.search("no such key|NOGROUP|key to exist|not exist|index out|decode", error)
-                                                     for error in errors))]
-    assert not failures
+    assert not [(commands, error) for commands, is_strict, reply in zip(visits, must_succeed, replies)
+                for error in errors_in(reply) if is_strict or not MISSING_KEY.search(error)]
 
     renewals = [transaction(["INCR", "rate"], ["PEXPIRE", "rate", LIFE_MS])] * (RATE // 2)
     assert not errors_in(endure(ring, [*renewals, [["PING"], *cases.functions], *renewals], RATE))

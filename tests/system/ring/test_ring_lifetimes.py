@@ -34,6 +34,8 @@ LIMITERS = {
     "opaque": lambda key, n: [("LPUSH", key, n), ("SORT", key, "BY", "nosort", "LIMIT", 0, 5, "GET", "#", "STORE", key),
                               ("EXPIRE", key, 1)],
     "fields": lambda key, n: [("HSETNX", key, "seen", n), ("HEXPIRE", key, 1, "FIELDS", 1, "seen")],
+    # The hash vanishes with its only field, long before its own expiry time.
+    "dated_fields": lambda key, n: [("HINCRBY", key, "n", 1), ("HEXPIRE", key, 1, "FIELDS", 1, "n"), ("EXPIRE", key, 600)],
 }
 
 needs_link = pytest.mark.skipif(bool(distant_sites.refusal()), reason="no slow link can be made: " + distant_sites.refusal())
@@ -99,7 +101,7 @@ def check_link_carries_no_values(ring):
         before, mark = ring.link.sent[0], os.urandom(8)
         with ring.client(ring.near[0]) as near:
             for _ in range(rounds):
-                additions = [("ZADD", key, 0, os.urandom(size)) if key in windows else ("APPEND", key, os.urandom(size)) for key in keys]
+                additions = [(*(("ZADD", key, 0) if key in windows else ("APPEND", key)), os.urandom(size)) for key in keys]
                 assert not errors_in(pipeline(near, [
                     words for addition in additions for words in transaction(addition, ("EXPIRE", addition[1], 60))]))
         ring.write(ring.near[0], {"mark": mark})
@@ -116,7 +118,8 @@ def no_rejected_dump(ring):
         counts = []
         for node in ring.nodes:
             with ring.inside(node), node.store.client() as store:
-                found = re.search(rb"cmdstat_restore:.*rejected_calls=(\d+),failed_calls=(\d+)", store.value("INFO", "commandstats"))
+                statistics = store.value("INFO", "commandstats")
+            found = re.search(rb"cmdstat_restore:.*rejected_calls=(\d+),failed_calls=(\d+)", statistics)
             counts.append(int(found[1]) + int(found[2]) if found else 0)
         return counts
 
@@ -127,18 +130,19 @@ def no_rejected_dump(ring):
 
 @pytest.mark.parametrize("store, limiter", [
     ("managed", "window"), ("managed", "opaque"), ("durable", "large"),
-    slow("managed", "counter"), slow("managed", "large"), slow("durable", "counter"), slow("memory", "counter"), slow("memory", "large"),
-    slow("redis", "window"), slow("redis", "large"), slow("redis", "opaque")])
+    slow("managed", "counter"), slow("managed", "large"), slow("durable", "counter"),
+    slow("memory", "counter"), slow("memory", "large"), slow("redis", "window"), slow("redis", "large"), slow("redis", "opaque")])
 def test_under_a_limiter_one_follower_can_always_lead_and_succeeds_the_leader(tmp_path, store, limiter):
     io = engine_in_turn(len(store + limiter))
     with ManagedRing(tmp_path, io, fsync_ms=FSYNC_MS) if store == "managed" else SlowRing(tmp_path, io, store) as ring:
         check_failover(ring.start_all(), limiter)
 
 
-@pytest.mark.parametrize("server", ["redis8", slow("valkey9")])
-def test_under_renewals_of_hash_fields_one_follower_can_always_lead_and_succeeds_the_leader(tmp_path, server):
+@pytest.mark.parametrize("server, limiter", [
+    ("redis8", "fields"), ("valkey9", "dated_fields"), slow("redis8", "dated_fields"), slow("valkey9", "fields")])
+def test_under_renewals_of_hash_fields_one_follower_can_always_lead_and_succeeds_the_leader(tmp_path, server, limiter):
     with ManagedRing(tmp_path, engine_in_turn(len(server)), server=server, fsync_ms=FSYNC_MS) as ring:
-        check_failover(ring.start_all(), "fields")
+        check_failover(ring.start_all(), limiter)
 
 
 @needs_link
