@@ -68,10 +68,12 @@ local function record(words, size, before, probe, ...)
   elseif probe ~= K_PROBE_NONE then
     found = probe_with(probe, words)
   end
-  if probe == K_PROBE_EXPIRY_TIME and found and found ~= K_ABSENT then
+  local expiry = probe == K_PROBE_EXPIRY_TIME and found or
+    probe == K_PROBE_ALL and words[1]:lower():find('^p?expire%a?%a?$') and found[1]
+  if expiry and expiry ~= K_ABSENT then
     local old = before
     if type(old) == 'table' then old = old[2] end
-    if old and old >= 0 and old ~= found and old < tonumber(terms:match('^%d+<(%d+)', K_DATABASE_AT) or 0) then
+    if old and old >= 0 and old ~= expiry and old < tonumber(terms:match('^%d+<(%d+)', K_DATABASE_AT) or 0) then
       K_RESTATE()
       local restated = restate(words[2], terms:find('^%d+<%d+!', K_DATABASE_AT))
       if restated then words, shown, bytes = restated, true, bytes + #table.concat(restated) + 16 * #restated end
