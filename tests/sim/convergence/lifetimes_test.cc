@@ -23,8 +23,8 @@ using Kind = Command::Kind;
 
 constexpr Millis kVoterRoundTrip{150};
 constexpr Millis kFsyncTimeMax{200};
-constexpr Millis kLoadTimeMin{1'000};
-constexpr Millis kLoadTimeMax{3'000};
+constexpr Millis kLoadTimeMin{500};
+constexpr Millis kLoadTimeMax{2'500};
 constexpr Millis kWatchInterval{100};
 constexpr std::size_t kVolatileKeys = 6;
 /// More open requests for a key that expires would permit too many serial orders.
@@ -61,7 +61,7 @@ class LifetimesRun {
       : run_(seed, statistics),
         simulation_(run_, random_layout(run_), all_keys()),
         cluster_(simulation_.cluster()),
-        pause_max_(run_.one_of({30, 60})),
+        pause_max_(run_.one_of({40, 80})),
         life_max_ms_(run_.one_of<std::size_t>({400, 1'000, 1'500})),
         opaque_chance_(run_.one_of({0.0, 0.0, 0.1, 0.5})) {
     cluster_.fabric().add_hook([this](Transmission& message) { message.delay += distance_; });
