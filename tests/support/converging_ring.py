@@ -21,6 +21,8 @@ THREE_RACKS = {"dc/a": 1, "dc/b": 1, "dc/c": 1}
 PATIENCE_SECONDS = 180 if IS_SANITIZED else 60
 SWITCHING = re.compile("switches to protocol 2|has no leader|is catching up")
 POLL_SECONDS = 0.04
+# After this silence of a follower (LogTuning::kept_silence_max and a margin), its leader keeps only the ordinary tail.
+SILENCE_SECONDS = 6
 READ_PAUSE_SECONDS = 0.005
 # With the long timeout, a busy machine causes no errors. Tests that freeze a process set a shorter one.
 DEFAULT_KEYS = {"convergence": "on", "repair_interval": "200ms", "timeout": 20000,

@@ -3,10 +3,11 @@
 import os
 import random
 import struct
+import time
 
 import pytest
 
-from support.converging_ring import PATIENCE_SECONDS, write_every_type
+from support.converging_ring import PATIENCE_SECONDS, SILENCE_SECONDS, write_every_type
 from support.dnode_peer import PeerConnection
 from support.dnode_wire import Frame, header
 from support.faulty_ring import FaultyRing, killed
@@ -57,6 +58,7 @@ def test_a_follower_that_is_behind_the_tail_copies_the_keys(ring):
     follower = ring.others(leader)[-1]
     ring.wait_stored(ring.fill(leader, 3))
     with killed(ring, follower), ring.client(leader) as client:
+        time.sleep(SILENCE_SECONDS)
         write_every_type(client, "missed:")
         assert [client.value("DEL", "key:0"), client.value("INCR", "key:1")] == [1, 2]
         for number in range(TAIL_MEGABYTES + 8):

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from support import distant_sites
-from support.converging_ring import name_of
+from support.converging_ring import SILENCE_SECONDS, name_of
 from support.distant_sites import TWO_SITES, DistantSites
 from support.growing_ring import GrowingRing
 from support.kvferry import run
@@ -80,6 +80,7 @@ def test_a_site_reads_while_it_catches_up_and_status_shows_its_lag(tmp_path, sto
         ring.wait_far("price", b"5")
         assert "lag: dc2 is 0." in ring.status(ring.far[0]).stdout
         ring.cut()
+        time.sleep(SILENCE_SECONDS)
         value = os.urandom(500_000)
         for number in range(150):  # The log's tail cannot hold these.
             pipeline(near, ("SET", "page:%d" % (number % 30), value))
