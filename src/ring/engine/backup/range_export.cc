@@ -400,14 +400,14 @@ void RangeExport::save_next_piece() {
       [this, self = shared_from_this(), name = key, asked = value](Loaded&& loaded) {
         const auto found = unfinished_.find(name);
         // Otherwise the value has begun again from a snapshot.
-        if (found != unfinished_.end() && found->second.cursor == asked.cursor) {
-          if (loaded.outcome != StoreOutcome::Done || loaded.item.version != asked.version) {
-            fail("the value of " + shown_key(name) + " has changed or become unreadable");
-          } else {
-            unfinished_.erase(found);
-            if (loaded.item.is_present()) {
-              add_to_chunk(name, loaded, false);
-            }
+        const bool is_wanted = found != unfinished_.end() && found->second.cursor == asked.cursor;
+        if (is_wanted &&
+            (loaded.outcome != StoreOutcome::Done || loaded.item.version != asked.version)) {
+          fail("the value of " + shown_key(name) + " has changed or become unreadable");
+        } else if (is_wanted) {
+          unfinished_.erase(found);
+          if (loaded.item.is_present()) {
+            add_to_chunk(name, loaded, false);
           }
         }
         walk();

@@ -222,7 +222,8 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
   }
 
   void on_piece(FetchReply* reply) {
-    if (!is_sound(reply, request_) || reply->incarnation != reply_.incarnation || is_abandoned()) {
+    if (!is_sound(reply, request_) || !reply->cursors || reply->incarnation != reply_.incarnation ||
+        is_abandoned()) {
       end_value(Outcome::Unavailable);
       return;
     }

@@ -119,6 +119,7 @@ class RedisExecute : public RedisWork {
   bool use_resp3(bool is_resp3);
   void compose(Mode mode);
   void add_commands(Request& request, std::uint64_t texts_before);
+  void add_expiry_probes(Request& request);
   void add_destination_probe(const Request& request);
   void add_script_call(Request& request, std::uint64_t texts_before);
 

@@ -320,10 +320,7 @@ void RedisExecute::compose(Mode mode) {
   use_resp3(false);
 }
 
-void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
-  request.switches = use_database(request.database) ? 1U : 0U;
-  request.switches += use_resp3(request.wants_resp3 && link_.allows_hello) ? 1U : 0U;
-  request.is_merged = false;
+void RedisExecute::add_expiry_probes(Request& request) {
   request.probes_keys = request.is_understood && needs_old_expiry(*request.command) &&
                         !(skips_counter_probes_ && is_counter(*request.command));
   for (const EffectKey& use : request.probes_keys ? uses_of(request) : std::span<EffectKey>()) {
@@ -344,6 +341,13 @@ void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
                    {"EVAL", renewal_lua(), "1", words_of(request)[1],
                     Decimal(restates_before()).text(), work_.restates_dumps ? "!" : ""});
   }
+}
+
+void RedisExecute::add_commands(Request& request, std::uint64_t texts_before) {
+  request.switches = use_database(request.database) ? 1U : 0U;
+  request.switches += use_resp3(request.wants_resp3 && link_.allows_hello) ? 1U : 0U;
+  request.is_merged = false;
+  add_expiry_probes(request);
   add_destination_probe(request);
   if (request.is_wrapped) {
     add_script_call(request, texts_before);

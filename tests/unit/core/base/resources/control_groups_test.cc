@@ -1,5 +1,6 @@
 #include "core/base/resources/control_groups.h"
 
+#include <filesystem>
 #include <map>
 
 #include <gtest/gtest.h>
@@ -10,7 +11,7 @@ namespace {
 std::optional<std::uint64_t> spare_with(std::map<std::string, std::string> texts) {
   texts.try_emplace("/proc/meminfo", "MemTotal:  900 kB\nMemAvailable:     100 kB\n");
   return find_spare_memory([&](const std::string& path) -> std::optional<std::string> {
-    const auto found = texts.find(path);
+    const auto found = texts.find(std::filesystem::path(path).lexically_normal());
     return found == texts.end() ? std::nullopt : std::optional(found->second);
   });
 }
@@ -35,9 +36,9 @@ TEST(SpareMemory, CountsTheCachedFilesOfTheTightestAncestorAsFree) {
 
 TEST(SpareMemory, ReadsTheFirstVersionOfControlGroups) {
   EXPECT_EQ(spare_with({{"/proc/self/cgroup", "4:memory:/hidden\n"},
-                        {"/sys/fs/cgroup/memory//memory.limit_in_bytes", "5000\n"},
-                        {"/sys/fs/cgroup/memory//memory.usage_in_bytes", "6000\n"},
-                        {"/sys/fs/cgroup/memory//memory.stat", "total_active_file 1500\n"}}),
+                        {"/sys/fs/cgroup/memory/memory.limit_in_bytes", "5000\n"},
+                        {"/sys/fs/cgroup/memory/memory.usage_in_bytes", "6000\n"},
+                        {"/sys/fs/cgroup/memory/memory.stat", "total_active_file 1500\n"}}),
             500U);
 }
 
