@@ -80,6 +80,7 @@ class Backlog : public LogStage {
     fill('a', 60 + run.below(30));
     fill('b', run.one_of<std::size_t>({1, 1, 30}));
     run_for(Millis(100));
+    simulation.await_serving();  // The filling itself can outrun the small tail.
     data_bytes_ = node(0).server.data_bytes();
   }
 
