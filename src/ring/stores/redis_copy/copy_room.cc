@@ -24,7 +24,7 @@ constexpr std::uint64_t kHostMarginShare = 8;
 constexpr std::uint64_t kLimitMarginShare = 32;
 /// While a script makes or restores a DUMP, Lua, the command and the append-only file each hold
 /// copies of it. They end with the script, so `maxmemory` does not notice them, but the host does.
-constexpr std::uint64_t kDumpCopiesMax = 8;
+constexpr std::uint64_t kDumpCopiesMax = 9;
 
 }  // namespace
 
