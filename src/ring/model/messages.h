@@ -113,12 +113,9 @@ struct StatusPlans {
 /// What the peers need to know about the copies of values on one node. It needs protocol 7.
 struct CopyNews {
   std::vector<TransferReport> transfers{};
-  std::string obstacle{};      // As in Report::copy_obstacle.
-  std::string store_format{};  // As in StoreOpening.
+  std::string obstacle{};  // As in Report::copy_obstacle.
 
-  static auto fields(auto& self) {
-    return std::tie(self.transfers, self.obstacle, self.store_format);
-  }
+  static auto fields(auto& self) { return std::tie(self.transfers, self.obstacle); }
 };
 
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.

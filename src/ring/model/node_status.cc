@@ -12,9 +12,8 @@ constexpr NodeId kLogPhaseId = 2;
 constexpr NodeId kItemLimitId = 3;
 constexpr NodeId kTailOfferId = 4;
 constexpr NodeId kFlushOfferId = 5;
-constexpr NodeId kFlushStampsOfferId = 6;
+constexpr NodeId kFlushStampsOfferId = 6;  // Its number is NodeStatus::store_format.
 constexpr NodeId kFlushStampId = 7;  // It appears once for each database, which is the origin.
-constexpr NodeId kTransferOfferId = 8;
 
 /// A node that has switched flips this bit of its rules, so that a node of protocol 1 stops working
 /// with it.
@@ -72,11 +71,9 @@ Status to_wire(NodeStatus status) {
   if (status.offers_flush) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kFlushOfferId});
   }
-  if (status.offers_transfers) {
-    wire.incarnations.push_back({.node = kTransferOfferId});
-  }
   if (status.flushes) {
-    wire.incarnations.push_back({.node = kFlushStampsOfferId});
+    wire.incarnations.push_back(
+        {.node = kFlushStampsOfferId, .stamp = {.time = status.store_format}});
     for (const auto& [database, time] : *status.flushes) {
       wire.incarnations.push_back({.node = kFlushStampId, .stamp = {time, database}});
     }
@@ -109,10 +106,10 @@ NodeStatus from_wire(Status wire) {
                     .tail = std::move(wire.tail),
                     .plans = wire.plans,
                     .copies = std::move(wire.copies)};
-  status.offers_transfers = take_number(status.incarnations, kTransferOfferId).has_value();
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
-  if (take_number(status.incarnations, kFlushStampsOfferId)) {
+  if (const auto format = take_number(status.incarnations, kFlushStampsOfferId)) {
+    status.store_format = *format;
     status.flushes = take_flush_stamps(status.incarnations);
   }
   status.item_bytes_max = take_number(status.incarnations, kItemLimitId);

@@ -14,6 +14,11 @@
 
 namespace kvferry::convergence {
 
+/// Stands for StoreOpening::format in a status, and is never 0.
+inline std::uint64_t format_number(std::string_view format) noexcept {
+  return hash_bytes(format) | 1U;
+}
+
 struct NodeStatus {
   Stamp clock{};                 // Also orders the statuses of one process.
   std::int64_t unix_ms = 0;      // The sender's wall clock, uncorrected.
@@ -40,7 +45,8 @@ struct NodeStatus {
   std::optional<LogStatus> log{};  // Only for a receiver that has announced a `log_phase`.
   bool offers_tail = false;        // The sender speaks protocol 4.
   bool offers_flush = false;       // The same for protocol 5.
-  bool offers_transfers = false;   // The same for protocol 7.
+  /// The format_number() of the sender's store. It is 0 if the sender lacks protocol 7.
+  std::uint64_t store_format = 0;
   /// The flushes that the sender has applied. It is unset if the sender lacks protocol 6.
   std::optional<std::vector<FlushStamp>> flushes{};
   /// It travels only with `log`, and to a receiver that offers it. A missing tail proves nothing.

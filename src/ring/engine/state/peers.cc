@@ -166,7 +166,7 @@ bool Peers::offers_protocol_6(NodeId id) const {
 
 bool Peers::offers_protocol_7(NodeId id) const {
   return node_.settings.protocol >= kTransferProtocol && status(id) != nullptr &&
-         status(id)->offers_transfers;
+         status(id)->store_format != 0;
 }
 
 bool Peers::lacks_flush_protocol() const {

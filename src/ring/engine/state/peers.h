@@ -40,9 +40,9 @@ struct Peer {
   Compatibility compatibility = Compatibility::Compatible;  // By `status`.
   std::optional<std::int64_t> clock_base_ms{};              // See NodeClock::base_of().
   std::optional<base::SteadyTime> asked_at{};               // Set while a Status is outstanding.
-  Stamp last_synced{};         // From its last status, kept while it is down.
-  DatabaseLimits databases{};  // The same.
-  std::string store_format{};  // The same. It is empty for a peer without protocol 7.
+  Stamp last_synced{};             // From its last status, kept while it is down.
+  DatabaseLimits databases{};      // The same.
+  std::uint64_t store_format = 0;  // The same.
   base::SteadyTime last_asked_at{};
   base::SteadyTime heard_at{};              // When `status` arrived.
   std::uint64_t news_hash = 0;              // See StatusSchedule::review().

@@ -326,7 +326,9 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
   }
   status.offers_tail = node_.settings.protocol >= kTailProtocol;
   status.offers_flush = node_.settings.protocol >= kFlushProtocol;
-  status.offers_transfers = node_.settings.protocol >= kTransferProtocol;
+  if (node_.settings.protocol >= kTransferProtocol) {
+    status.store_format = format_number(local.opening().format);
+  }
   if (node_.settings.protocol >= kFlushStampsProtocol) {
     status.flushes.emplace(node_.applied_flushes.all().begin(), node_.applied_flushes.all().end());
   }
@@ -368,7 +370,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   }
   peer.offers_tail = status.offers_tail;
   peer.offers_protocol_6 = status.flushes.has_value();
-  peer.store_format = status.copies ? status.copies->store_format : "";
+  peer.store_format = status.store_format;
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);

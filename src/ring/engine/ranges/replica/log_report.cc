@@ -129,8 +129,7 @@ std::vector<SiteReport> report_sites(const NodeContext& node, const LogDirectory
 
 CopyNews own_copy_news(const NodeContext& node, const RangeLogs& logs) {
   constexpr std::size_t kReportedTransfersMax = 4;
-  CopyNews news{.obstacle = std::string(node.transfers.obstacle()),
-                .store_format = node.state.opening().format};
+  CopyNews news{.obstacle = std::string(node.transfers.obstacle())};
   for (const auto& [id, transfer] : node.transfers.all()) {
     const Roster::Member* const source = node.roster.find(transfer.source);
     if (source != nullptr && news.transfers.size() < kReportedTransfersMax) {

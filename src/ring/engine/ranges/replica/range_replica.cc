@@ -302,7 +302,8 @@ bool RangeReplica::have_equal_formats() const {
   return own != kMixedFormat &&
          std::ranges::all_of(log_.group().members, [&](const log::Member& one) {
            const Peer* const peer = node_.peers.find(one.id);
-           return one.id == node_.self() || (peer != nullptr && peer->store_format == own);
+           return one.id == node_.self() ||
+                  (peer != nullptr && peer->store_format == format_number(own));
          });
 }
 
