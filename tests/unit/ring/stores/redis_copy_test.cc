@@ -73,6 +73,8 @@ class RedisEffectsOfCopies : public rig::StoreTest {
   }
   /// Leaves the server that much room, and returns its limit once the store has seen that.
   static std::uint64_t limit(StoreRig& node, std::uint64_t room_bytes) {
+    // A snapshot that is being freed in the background would add to the room.
+    EXPECT_TRUE(node.run_until([&] { return figure_of(node, "lazyfree_pending_objects") == 0; }));
     const std::uint64_t bytes = figure_of(node, "used_memory") + room_bytes;
     node.servers[0]->ask(words({"CONFIG", "SET", "maxmemory", std::to_string(bytes)}));
     EXPECT_TRUE(node.run_until([&] { return node.figures.limit_bytes == bytes; }));
