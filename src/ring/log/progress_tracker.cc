@@ -6,6 +6,20 @@
 #include "core/base/check.h"
 
 namespace kvferry::convergence::log {
+namespace {
+
+/// Such a voter may confirm nothing until it has the entries that its fetched keys contain; see
+/// Follower::must_stay_current(). A window would stop it for good. It lacks only uncommitted
+/// entries, which the leader's own window limits.
+bool may_await_entries(const Context& context, MemberIndex index,
+                       const FollowerProgress& follower) {
+  const auto& provenance = context.hard_state().provenance;
+  return provenance && context.group.is_voter(index) && follower.confirms &&
+         (provenance->committed.name.ballot != context.ballot ||
+          provenance->committed.last <= follower.stored);
+}
+
+}  // namespace
 
 ProgressTracker::ProgressTracker(Context& context)
     : context_(context),
@@ -178,7 +192,8 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   is_holding_back_ = is_holding_back_ || is_held;
   const bool can_continue = follower.can_continue(tail);
   const auto is_window_full = [&] {
-    return has_window && follower.bytes_under_way(tail) >= tuning.window_bytes_max;
+    return has_window && follower.bytes_under_way(tail) >= tuning.window_bytes_max &&
+           !may_await_entries(context_, index, follower);
   };
   while (!is_held && can_continue && follower.sent < last && !is_window_full()) {
     append.entries.push_back(tail.lend(++follower.sent));

@@ -73,6 +73,28 @@ TEST(LogFetch, OnlyAFollowerThatAnotherHasPassedMayBeginToCopy) {
   EXPECT_EQ(standing_after_ahead(true, 1), Standing::Copying);  // That leader would not pause.
 }
 
+TEST(LogFetch, TheWindowWithholdsNoEntryThatTheForemostFollowerMayAwait) {
+  constexpr std::size_t kWindowBytes = 1'000;
+  rig::Options options;
+  options.tuning.window_bytes_max = kWindowBytes;
+  Rig rig(rig::replicas(3), options);
+  for (const NodeId id : {1U, 2U, 3U}) {
+    rig.replica(id).guard_commits();
+  }
+  stall_both_followers(rig);
+  // The large writes wait behind "b", and then form one batch that exceeds the window.
+  rig.node(1).is_stalled = true;
+  rig.submit(1, 2, "b");
+  for (const unsigned number : {3U, 4U, 5U}) {
+    rig.submit(1, number, std::string(kWindowBytes, 'w'),
+               {.after = rig.replica(1).hard_state().position});
+  }
+  rig.node(1).is_stalled = false;
+  rig.run(200);
+  ASSERT_EQ(rig.node(1).executed.size(), 5U);
+  EXPECT_EQ(rig.last_sent<Progress>(2, 1).received, rig.replica(1).hard_state().position.sequence);
+}
+
 TEST(LogFetch, TheLeaderKnowsHowLateALiveDistantReplicaIs) {
   Rig rig(rig::replicas(4), {.remote_members = 1});
   rig.campaign(1);
