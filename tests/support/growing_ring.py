@@ -87,12 +87,16 @@ class GrowingRing(TrialRing):
         """Waits until the running nodes of a site have the same slot map of them all, and returns its primaries."""
         site = {node.peer_host.encode(): node for node in self.running() if node.datacenter == datacenter}
 
+        def expected(log: dict) -> str:
+            names = [name_of(node) for node in site.values()]
+            return log["leader"] if datacenter == "dc1" else next(each["name"] for each in log["replicas"] if each["name"] in names)
+
         def agreed():
             first, *others = [self.ask_cluster_port(node, "CLUSTER", "SLOTS") for node in site.values()]
             primaries = list(dict.fromkeys(site.get(slots[2][0]) for slots in first))
             if any(other != first for other in others) or {node[0] for slots in first for node in slots[2:]} != set(site):
                 return None
-            leaders = {each["leader"] for each in self.report(primaries[0])["ranges"]}
-            return (datacenter != "dc1" or set(map(name_of, primaries)) == leaders) and primaries
+            # The maps may all date from before the last election, so they are compared with the logs.
+            return set(map(name_of, primaries)) == set(map(expected, self.report(primaries[0])["ranges"])) and primaries
 
         return self.wait(agreed, "the nodes agree on the primaries")

@@ -98,6 +98,7 @@ def test_a_cache_that_evicts_by_itself_is_copied_with_a_warning(sides, follow):
     overfill()
     copying = follow(source, target)
     overfill()
+    send(source, ("CONFIG", "SET", "maxmemory", 0))  # Otherwise the comparison's own reads would evict more keys.
     assert "warning: the source is full and evicts keys" in copying.finish()
     assert_same(contents(source), contents(target))
 

@@ -15,7 +15,8 @@ def fixture_ring(request, tmp_path, cleanup):
     ring = ConvergingRing(tmp_path, engine_in_turn(len(request.node.name)))
     cleanup.add(ring.stop)
     ring.wait_serving()
-    ring.wait(lambda: all(ring.report(node)["scrub"]["runs"] for node in ring.nodes), "the first scrubs have ended")
+    for node in ring.nodes:  # This includes the node's first scrub, which it omits if it has copied from an adopted store.
+        scrub(ring, node)
     return ring
 
 
