@@ -38,6 +38,8 @@ class NameServer:
     def __init__(self, host: str):
         self.host = host
         self.addresses, self.aliases, self.others, self.failing = {}, {}, {}, set()
+        self.lookups = 0  # The queries for IPv4 addresses so far.
+        self.gives_one_address = False  # It then answers with each address of a name in turn.
         self._udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._udp.bind((host, 53))
         self._tcp = socket.create_server((host, 53))
@@ -79,6 +81,8 @@ class NameServer:
             name = target
         ttl, addresses = self.addresses.get(name, (0, []))
         if kind == TYPE_A:
+            self.lookups += 1
+            addresses = [addresses[self.lookups % len(addresses)]] if self.gives_one_address and addresses else addresses
             records += [_record(name, TYPE_A, ttl, socket.inet_aton(address)) for address in addresses]
         records += [_record(name, kind, 1, data) for data in self.others.get((name, kind), [])]
         flags = 0x8180 | (0 if addresses or (name, kind) in self.others else NO_SUCH_NAME)

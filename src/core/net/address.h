@@ -1,12 +1,15 @@
 // Address is a socket address: TCP over IPv4 or IPv6, or a Unix socket.
 //
-// Threads: It is a plain value.
+// Threads: It is a value, and its copies may be on any thread.
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <sys/socket.h>
+#include <utility>
 
 #include "core/base/result.h"
 
@@ -15,6 +18,10 @@ namespace kvferry::net {
 /// A resolved address, ready for bind() or connect().
 class Address {
  public:
+  /// Finds out whether the host name that has led to an address still has it. Any thread may call
+  /// it. `done` runs at most once, on any thread.
+  using NameCheck = std::function<void(const Address&, std::function<void(bool has_it)> done)>;
+
   Address() = default;
   /// Copies `length` bytes of a kernel address.
   Address(const sockaddr* address, socklen_t length);
@@ -35,11 +42,16 @@ class Address {
   /// Returns "127.0.0.1:11211", "[::1]:11211" or the path.
   std::string to_string() const;
 
+  /// Returns null unless the address comes from a DnsTracker. Comparisons ignore it.
+  const NameCheck* name_check() const noexcept { return name_check_.get(); }
+  void set_name_check(std::shared_ptr<const NameCheck> check) { name_check_ = std::move(check); }
+
   friend bool operator==(const Address& left, const Address& right) noexcept;
 
  private:
   sockaddr_storage storage_{};
   socklen_t size_ = 0;
+  std::shared_ptr<const NameCheck> name_check_;
 };
 
 }  // namespace kvferry::net

@@ -23,15 +23,50 @@ DnsTracker::DnsTracker(Loop& loop, Resolver& resolver, std::string host, std::ui
       port_(port),
       callback_(std::move(callback)),
       intervals_(intervals),
-      timer_(Timer::Callback::to<&DnsTracker::resolve>(this)) {}
+      timer_(Timer::Callback::to<&DnsTracker::resolve>(this)) {
+  name_check_ = std::make_shared<const Address::NameCheck>(
+      [this, alive = std::weak_ptr(alive_), mailbox = loop.mailbox()](
+          const Address& address, const std::function<void(bool)>& done) {
+        mailbox->post(
+            [this, alive, address, done] { alive.expired() ? done(true) : check(address, done); });
+      });
+}
 
 void DnsTracker::start() {
   resolve();
 }
 
-void DnsTracker::refresh() {
-  if (loop_.now() >= earliest_refresh_) {
+void DnsTracker::refresh_soon() {
+  resolve_at(std::max(began_ + kLookupSpacing, settled_at_));
+}
+
+Address DnsTracker::adopt(Address address) const {
+  address.set_name_check(name_check_);
+  return address;
+}
+
+void DnsTracker::check(const Address& address, const std::function<void(bool)>& done) {
+  const auto judge = [this, address, done] {
+    done(addresses_.empty() || std::ranges::count(addresses_, address) != 0);
+  };
+  const bool is_resolver_slow = is_resolving_ && loop_.now() >= began_ + kNameWaitMax;
+  if (is_resolver_slow || loop_.now() < settled_at_) {
+    judge();
+  } else {
+    next_waiters_.emplace_back(judge);
+  }
+  refresh_soon();
+}
+
+void DnsTracker::resolve_at(base::SteadyTime time) {
+  due_ = std::min(due_, time);
+  if (is_resolving_) {
+    return;
+  }
+  if (due_ <= loop_.now()) {
     resolve();
+  } else {
+    loop_.timers().arm(timer_, due_);
   }
 }
 
@@ -40,20 +75,39 @@ void DnsTracker::resolve() {
     return;
   }
   timer_.cancel();
-  earliest_refresh_ = loop_.now() + intervals_.min;
-  resolver_.resolve(
-      host_, port_,
-      [this, alive = std::weak_ptr<bool>(alive_)](const base::Result<Resolution>& answer) {
-        if (!alive.expired()) {
-          on_resolved(answer);
-        }
-      });
+  began_ = loop_.now();
+  due_ = base::SteadyTime::max();
+  waiters_ = std::exchange(next_waiters_, {});
+  resolver_.resolve(host_, port_,
+                    [this, alive = std::weak_ptr(alive_)](base::Result<Resolution> answer) {
+                      if (!alive.expired()) {
+                        on_resolved(std::move(answer));
+                      }
+                    });
 }
 
-void DnsTracker::on_resolved(const base::Result<Resolution>& answer) {
+void DnsTracker::on_resolved(base::Result<Resolution> answer) {
+  if (answer) {
+    const auto is_kept = [&](const Address& address) {
+      return std::ranges::count(answer->addresses, address) != 0;
+    };
+    if (!std::ranges::all_of(addresses_, is_kept)) {
+      settled_at_ = loop_.now() + kMoveSettleTime;
+    }
+    for (Address& address : answer->addresses) {
+      address.set_name_check(name_check_);
+    }
+    addresses_ = answer->addresses;
+  } else if (!waiters_.empty()) {
+    refresh();  // Their connections open unchecked, and may lead to the wrong server.
+  }
   callback_(answer);
+  for (const auto& judge : std::exchange(waiters_, {})) {
+    judge();
+  }
   is_resolving_ = false;
-  loop_.timers().arm(timer_, loop_.now() + intervals_.after(answer));
+  due_ = std::min(due_, loop_.now() + intervals_.after(answer));
+  loop_.timers().arm(timer_, due_);
 }
 
 bool update_address(Address& address, const Resolution& resolution) {

@@ -1,6 +1,7 @@
 // DnsTracker keeps resolving one host name: again when the TTL of an answer expires, after a failed
 // lookup, and on request. It reports every answer whole, so its user decides which addresses to
-// use.
+// use. A connection to any of them waits for a new lookup (name_gate.h), and the user receives that
+// answer before the connection fails.
 //
 // Lifetime: a tracker may be destroyed during a lookup; the answer is then dropped.
 // Threads:  that of the loop.
@@ -10,6 +11,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "core/base/clock.h"
 #include "core/base/result.h"
@@ -31,6 +33,12 @@ struct DnsIntervals {
   base::Millis after(const base::Result<Resolution>& answer) const;
 };
 
+/// The shortest time between the starts of two lookups that connections wait for.
+inline constexpr base::Millis kLookupSpacing{10};
+/// An answer that withdraws an address is not checked again for this long. Otherwise a name server
+/// that returns another single address each time would fail every connection.
+inline constexpr base::Millis kMoveSettleTime{250};
+
 class DnsTracker {
  public:
   /// Receives the result of each lookup. It must not destroy the tracker.
@@ -45,17 +53,27 @@ class DnsTracker {
   /// Starts the first lookup. The callback may run before this returns, as it does for a name in
   /// the hosts file.
   void start();
-  /// Resolves the name ahead of its TTL, for example after a connection has failed. Does nothing
-  /// during a lookup, or when the last one started less than the minimum interval ago.
-  void refresh();
+  /// Resolves the name ahead of its TTL, for example after a connection has failed. The lookup
+  /// starts when the minimum interval since the last one has passed.
+  void refresh() { resolve_at(began_ + intervals_.min); }
+  /// Acts like refresh() for a caller that is about to connect, and waits only for kLookupSpacing.
+  void refresh_soon();
+  /// Returns `address`, which another tracker of this name has found, with this tracker's check.
+  Address adopt(Address address) const;
 
+  /// Returns the addresses of the last successful lookup.
+  const std::vector<Address>& addresses() const noexcept { return addresses_; }
   const std::string& host() const noexcept { return host_; }
   std::uint16_t port() const noexcept { return port_; }
   bool is_resolving() const noexcept { return is_resolving_; }
 
  private:
+  using Waiters = std::vector<std::function<void()>>;
+
+  void check(const Address& address, const std::function<void(bool)>& done);
+  void resolve_at(base::SteadyTime time);
   void resolve();
-  void on_resolved(const base::Result<Resolution>& answer);
+  void on_resolved(base::Result<Resolution> answer);
 
   Loop& loop_;
   Resolver& resolver_;
@@ -64,10 +82,16 @@ class DnsTracker {
   Callback callback_;
   DnsIntervals intervals_;
   Timer timer_;  // Fires when the next lookup is due.
-  base::SteadyTime earliest_refresh_{};
+  std::vector<Address> addresses_;
+  Waiters waiters_;           // For the running lookup.
+  Waiters next_waiters_;      // They have connected after its start, so they need the next one.
+  base::SteadyTime began_{};  // Of the last lookup.
+  base::SteadyTime due_ = base::SteadyTime::max();
+  base::SteadyTime settled_at_{};
   bool is_resolving_ = false;
   // The resolver cannot cancel a lookup, so its callback holds a weak reference to this.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::shared_ptr<const Address::NameCheck> name_check_;
 };
 
 /// Chooses one address of a name. Keeps `address` while `resolution` contains it, so that a

@@ -114,11 +114,9 @@ void EpollEngine::finish_connect(Stream& stream) {
     fail_stream(stream, error);
     return;
   }
-  stream.phase_ = stream.closes_after_output_ && stream.tls_ == nullptr ? Stream::Phase::Draining
-                                                                        : Stream::Phase::Open;
-  stream.mark_dirty();
-  if (stream.phase_ == Stream::Phase::Open) {
-    stream.handler_->on_connected();
+  on_dialed(stream);
+  if (stream.phase_ == Stream::Phase::Connecting) {
+    unregister(stream);  // It waits at its gate, and would be reported in every iteration.
   }
 }
 
@@ -251,11 +249,8 @@ void EpollEngine::abandon(Stream& stream) noexcept {
   ::close(std::exchange(stream.fd_, -1));
 }
 
-Result<StreamPtr> EpollEngine::connect(const Address& address, const ConnectOptions& options,
-                                       StreamHandler& handler) {
-  // Refresh now(), because the caller starts a timeout from it and this iteration may have been
-  // long.
-  start_turn();
+Result<StreamPtr> EpollEngine::dial(const Address& address, const ConnectOptions& options,
+                                    StreamHandler& handler) {
   auto attempt = start_connect(address, options);
   if (!attempt) {
     return std::move(attempt).error();

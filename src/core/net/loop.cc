@@ -167,6 +167,41 @@ void Loop::flush_all(bool heeds_corks) {
   first_corked_ = *end = corked;
 }
 
+base::Result<StreamPtr> Loop::connect(const Address& address, const ConnectOptions& options,
+                                      StreamHandler& handler) {
+  // Refresh now(), because the caller starts a timeout from it and this iteration may have been
+  // long.
+  start_turn();
+  base::Result<StreamPtr> stream = dial(address, options, handler);
+  if (stream && address.name_check() != nullptr) {
+    name_gates_[stream->get()] = std::make_shared<NameGate>(
+        *this, **stream, address, std::min(kNameWaitMax, options.time_max / 2));
+  }
+  return stream;
+}
+
+void Loop::on_dialed(Stream& stream) {
+  if (const auto gate = name_gates_.find(&stream); gate != name_gates_.end()) {
+    gate->second->start();
+  } else {
+    open_stream(stream);
+  }
+}
+
+bool Loop::is_at_gate(const Stream& stream) const {
+  const auto gate = name_gates_.find(&stream);
+  return gate != name_gates_.end() && gate->second->has_started();
+}
+
+void Loop::open_stream(Stream& stream) {
+  stream.phase_ = stream.closes_after_output_ && stream.tls_ == nullptr ? Stream::Phase::Draining
+                                                                        : Stream::Phase::Open;
+  stream.mark_dirty();
+  if (stream.phase_ == Stream::Phase::Open) {
+    stream.handler_->on_connected();
+  }
+}
+
 void Loop::receive(Stream& stream) {
   // A second receive takes the rest of a large message while its start is in the CPU's cache.
   if (receive_once(stream) && stream.wants_input()) [[unlikely]] {
@@ -219,6 +254,7 @@ Stream& Loop::make_stream(int fd, Stream::Phase phase) {
 
 void Loop::free_stream(Stream& stream) noexcept {
   KVF_DCHECK(!stream.is_dirty_ && stream.fd_ == -1 && stream.ops_ == 0);
+  name_gates_.erase(&stream);
   stream.unlink();
   stream.~Stream();
   hulls_.release(&stream);

@@ -30,6 +30,7 @@
 #include "core/net/address.h"
 #include "core/net/batching.h"
 #include "core/net/mailbox.h"
+#include "core/net/name_gate.h"
 #include "core/net/stream.h"
 #include "core/net/timer.h"
 
@@ -134,6 +135,8 @@ struct ConnectOptions {
   /// Closes the connection if sent bytes stay unacknowledged, or the peer's window stays closed,
   /// for this long. 0 keeps the system's default, which can be 15 minutes.
   base::Millis confirm_max{0};
+  /// The time that the caller gives the attempt. A NameGate uses at most half of it.
+  base::Millis time_max = 2 * kNameWaitMax;
 };
 
 /// Creates and binds a listening socket without a loop, so that loops can share one Unix socket.
@@ -200,9 +203,9 @@ class Loop {
   virtual void adopt(int fd, AcceptHandler& handler) = 0;
   /// Starts connecting, and fails only if no socket could be created. The handler's on_connected()
   /// or on_closed() reports the outcome, never during this call. Earlier writes are sent once the
-  /// stream is connected.
-  virtual base::Result<StreamPtr> connect(const Address& address, const ConnectOptions& options,
-                                          StreamHandler& handler) = 0;
+  /// stream is connected. If the address comes from a host name, that includes a NameGate's check.
+  base::Result<StreamPtr> connect(const Address& address, const ConnectOptions& options,
+                                  StreamHandler& handler);
   /// Calls `callback` with poll events (POLLIN, POLLOUT) of `fd`, level-triggered, until the watch
   /// is destroyed.
   virtual base::Result<std::unique_ptr<FdWatch>> watch_fd(
@@ -225,6 +228,9 @@ class Loop {
   /// Waits up to `sleep_max` (negative: without limit) for completions, calls start_turn(), then
   /// handlers. Returns the number of completions.
   virtual std::size_t take_events(base::Millis sleep_max) = 0;
+  /// Starts the handshake for connect(). The engine calls on_dialed() when it has succeeded.
+  virtual base::Result<StreamPtr> dial(const Address& address, const ConnectOptions& options,
+                                       StreamHandler& handler) = 0;
   /// Brings the kernel's view of `stream` up to date.
   virtual void flush_stream(Stream& stream) = 0;
   /// Cancels the kernel's pending operations for `stream`, which has just become Closed.
@@ -240,6 +246,10 @@ class Loop {
   void note_wake() noexcept { is_woken_ = true; }
   int wake_fd() const noexcept { return mailbox_->wake_fd(); }
 
+  /// Opens a stream whose handshake has succeeded, or starts its NameGate.
+  void on_dialed(Stream& stream);
+  /// Whether on_dialed() has been called for a stream that is still Connecting.
+  bool is_at_gate(const Stream& stream) const;
   /// Reads from a stream that is ready and wants input, and notifies its handler.
   void receive(Stream& stream);
   Stream& make_stream(int fd, Stream::Phase phase);
@@ -270,12 +280,14 @@ class Loop {
   void free_all_hulls() noexcept;
 
  private:
+  friend class NameGate;
   friend class Stream;
   friend struct StreamDeleter;
   friend class TlsFilter;
   using StreamList = base::List<Stream, StreamTag>;
   using TaskList = base::List<Task, TaskTag>;
 
+  void open_stream(Stream& stream);
   bool receive_once(Stream& stream);
   void abandon_each(StreamList& list) noexcept;
   void release_stream(Stream& stream) noexcept;
@@ -316,6 +328,7 @@ class Loop {
   base::SteadyTime shaken_at_{};  // The iteration that shaken_ counts for.
   unsigned shaken_ = 0;
   std::unordered_map<int, std::string> tls_peers_;  // Clients with certificates, by descriptor.
+  std::unordered_map<const Stream*, std::shared_ptr<NameGate>> name_gates_;
   unsigned trims_left_ = 0;
   bool is_woken_ = false;
   std::shared_ptr<Mailbox> mailbox_;

@@ -171,6 +171,7 @@ class Stream : private base::ListHook<StreamTag> {
 
  private:
   friend class Loop;
+  friend class NameGate;
   friend class EpollEngine;
   friend class UringEngine;
   friend class TlsFilter;

@@ -232,11 +232,7 @@ void UringEngine::on_connect(Stream& stream) {
   }
   // Make the socket blocking, or io_uring would return EAGAIN instead of waiting.
   set_non_blocking(stream.fd_, false);
-  stream.phase_ = stream.closes_after_output_ && stream.tls_ == nullptr ? Stream::Phase::Draining
-                                                                        : Stream::Phase::Open;
-  if (stream.phase_ == Stream::Phase::Open) {
-    stream.handler_->on_connected();
-  }
+  on_dialed(stream);
 }
 
 void UringEngine::flush_stream(Stream& stream) {
@@ -247,7 +243,7 @@ void UringEngine::flush_stream(Stream& stream) {
   if (stream.phase_ == Stream::Phase::Connecting) {
     if (stream.error_ != 0) {
       fail_stream(stream, stream.error_);
-    } else if (!is_doing(stream, kConnect)) {
+    } else if (!is_doing(stream, kConnect) && !is_at_gate(stream)) {
       arm_connect(stream);
     }
     return;
@@ -470,11 +466,8 @@ void UringEngine::settle_quiet_sends() {
   quiet_.clear();
 }
 
-Result<StreamPtr> UringEngine::connect(const Address& address, const ConnectOptions& options,
-                                       StreamHandler& handler) {
-  // Refresh now(), because the caller starts a timeout from it and this iteration may have been
-  // long.
-  start_turn();
+Result<StreamPtr> UringEngine::dial(const Address& address, const ConnectOptions& options,
+                                    StreamHandler& handler) {
   auto attempt = start_connect(address, options);
   if (!attempt) {
     return std::move(attempt).error();

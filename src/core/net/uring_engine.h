@@ -37,8 +37,8 @@ class UringEngine final : public Loop {
   base::Result<std::unique_ptr<Listener>> listen(const Address& address,
                                                  const ListenOptions& options,
                                                  AcceptHandler& handler, int socket) override;
-  base::Result<StreamPtr> connect(const Address& address, const ConnectOptions& options,
-                                  StreamHandler& handler) override;
+  base::Result<StreamPtr> dial(const Address& address, const ConnectOptions& options,
+                               StreamHandler& handler) override;
   base::Result<std::unique_ptr<FdWatch>> watch_fd(int fd, unsigned events,
                                                   base::Delegate<void(unsigned)> callback) override;
   std::string_view engine_name() const noexcept override { return "io_uring"; }

@@ -53,7 +53,11 @@ void CommandConnection::connect(const Endpoint& endpoint) {
                "the host name has no address; check the name and the DNS resolver"});
     return;
   }
-  auto opened = loop_.connect(endpoint.address, net::ConnectOptions{.keepalive = true}, *this);
+  auto opened = loop_.connect(
+      endpoint.address,
+      {.keepalive = true,
+       .time_max = setup_.connect_timeout.value_or(setup_.timeout.value_or(2 * net::kNameWaitMax))},
+      *this);
   if (!opened) {
     fail_soon(std::move(opened).error());
   } else if (endpoint.tls != nullptr && !(*opened)->start_tls(endpoint.tls, endpoint.host)) {

@@ -26,7 +26,7 @@ void NodeConnection::ask(const std::vector<Command>& commands, Callback callback
 
 void NodeConnection::open(std::string requests) {
   using backend::CommandConnection;
-  connection_ = std::make_shared<CommandConnection>(
+  connection_ = std::make_unique<CommandConnection>(
       context_.loop,
       CommandConnection::Setup{
           .on_failure = CommandConnection::OnFailure::to<&NodeConnection::on_failure>(this),
@@ -39,34 +39,36 @@ void NodeConnection::open(std::string requests) {
     connect(net::Address::from_path(server_.host), requests);
     return;
   }
-  track_name();
-  context_.resolver.resolve(
-      server_.host, server_.port,
-      [this, attempt = std::weak_ptr(connection_),
-       waiting = std::move(requests)](const base::Result<net::Resolution>& found) {
-        if (attempt.expired()) {
-          return;
-        }
-        if (found) {
-          connect(found->addresses[failure_count_ % found->addresses.size()], waiting);
-        } else {
-          connect(found.error(), waiting);
-        }
-      });
-}
-
-void NodeConnection::track_name() {
-  if (name_ != nullptr || net::Address::from_ip(server_.host, server_.port)) {
+  if (const auto address = net::Address::from_ip(server_.host, server_.port)) {
+    connect(address, requests);
     return;
   }
-  name_ = std::make_unique<net::DnsTracker>(
-      context_.loop, context_.resolver, server_.host, server_.port,
-      [this](const base::Result<net::Resolution>& found) {
-        if (found) {
-          has_moved_ = std::ranges::find(found->addresses, address_) == found->addresses.end();
-        }
-      });
-  name_->start();
+  unsent_ = std::move(requests);
+  if (name_ == nullptr) {
+    name_ = std::make_unique<net::DnsTracker>(context_.loop, context_.resolver, server_.host,
+                                              server_.port,
+                                              [this](const auto& found) { on_resolved(found); });
+  }
+  name_->refresh_soon();
+  if (!name_->addresses().empty()) {
+    connect_by_name();
+  }
+}
+
+void NodeConnection::on_resolved(const base::Result<net::Resolution>& found) {
+  if (found) {
+    has_moved_ = std::ranges::count(found->addresses, address_) == 0;
+    connect_by_name();
+  } else if (name_->addresses().empty() && !unsent_.empty()) {
+    connect(found.error(), std::exchange(unsent_, {}));
+  }
+}
+
+void NodeConnection::connect_by_name() {
+  if (!unsent_.empty()) {
+    const std::vector<net::Address>& addresses = name_->addresses();
+    connect(addresses[failure_count_ % addresses.size()], std::exchange(unsent_, {}));
+  }
 }
 
 void NodeConnection::connect(const base::Result<net::Address>& address, std::string_view requests) {
@@ -132,6 +134,7 @@ void NodeConnection::on_failure(const base::Error& error) {
     code = base::ErrorCode::System;
   }
   connection_.reset();
+  unsent_.clear();
   if (is_busy()) {
     ++failure_count_;
     std::exchange(callback_, nullptr)(base::Error(code, std::move(text)));

@@ -1,8 +1,8 @@
 // NodeConnection: asks one Redis server or Sentinel, known by name, over a CommandConnection.
 //
-// It connects when it is first asked, and stays open. Each new connection resolves the host again,
-// and tries the next of its addresses after a failure. Once the host's name no longer has the
-// address of the connection, the next question opens a new one, as the workers do.
+// It connects when it is first asked, and stays open. Each new connection uses the last answer for
+// the host's name, and tries the next of its addresses after a failure. Once the host's name no
+// longer has the address of the connection, the next question opens a new one, as the workers do.
 //
 // Lifetime: no callback runs within a call to the connection. A callback may destroy it.
 // Threads:  control.
@@ -61,7 +61,8 @@ class NodeConnection {
 
  private:
   void open(std::string requests);
-  void track_name();
+  void on_resolved(const base::Result<net::Resolution>& found);
+  void connect_by_name();
   void connect(const base::Result<net::Address>& address, std::string_view requests);
   void on_replies(backend::Replies replies);
   void on_push(std::string_view push);
@@ -70,8 +71,8 @@ class NodeConnection {
   const SourceContext& context_;
   placement::ServerOptions server_;
   NodeKind kind_;
-  /// Only this object owns it. A lookup cannot be cancelled, and so holds a weak pointer to it.
-  std::shared_ptr<backend::CommandConnection> connection_;
+  std::unique_ptr<backend::CommandConnection> connection_;
+  std::string unsent_;  // The requests that wait for the name's first address.
   net::Address address_;
   std::size_t failure_count_ = 0;          // Selects among the addresses of a name.
   std::unique_ptr<net::DnsTracker> name_;  // Null unless the host is a name.

@@ -79,6 +79,9 @@ class NodeKeeper {
   /// A connection to `peer` has failed. If its host is a name, the name is resolved again, and the
   /// peer moves to another of its addresses when the one in use accepts no connection.
   void on_peer_failed(const PeerPlace& peer);
+  /// Another node has answered at some peer's address, so all names are resolved again.
+  void on_wrong_peer();
+  bool has_names() const { return !names_.empty(); }
 
   /// Takes what the convergence engine has decided; see convergence::Routing.
   void follow_engine(std::shared_ptr<const convergence::Directory> directory,
@@ -132,7 +135,6 @@ class NodeKeeper {
 
     net::DnsTracker dns;
     net::Address address;                            // Not set until the first answer.
-    std::vector<net::Address> addresses;             // Those of the last answer.
     std::unique_ptr<backend::AddressSearch> search;  // Null until a connection fails.
     bool is_nonexistent = false;                     // According to the last answer.
   };

@@ -42,7 +42,6 @@ void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& an
                        {{"node", name.dns.host()}, {"error", answer.error().text()}});
     return;
   }
-  name.addresses = answer->addresses;
   if (net::update_address(name.address, *answer)) {
     renew_address(name);
   }
@@ -76,14 +75,20 @@ void NodeKeeper::on_peer_failed(const PeerPlace& peer) {
         .on_found = [this, name](const net::Address& found) { on_address_found(*name, found); }});
   }
   name->dns.refresh();
-  if (name->addresses.size() > 1) {
-    name->search->start(name->address, name->addresses);
+  if (name->dns.addresses().size() > 1) {
+    name->search->start(name->address, name->dns.addresses());
+  }
+}
+
+void NodeKeeper::on_wrong_peer() {
+  for (const std::unique_ptr<Name>& name : names_) {
+    name->dns.refresh();
   }
 }
 
 void NodeKeeper::on_address_found(Name& name, const net::Address& address) {
   // The name may have lost the address during the search.
-  if (std::ranges::count(name.addresses, address) == 0) {
+  if (std::ranges::count(name.dns.addresses(), address) == 0) {
     return;
   }
   context_.log.write(base::LogLevel::Notice, "ring", "using another address of a node",

@@ -98,7 +98,9 @@ void PeerLink::connect() {
     }
   }
   const net::ConnectOptions socket{
-      .keepalive = true, .confirm_max = std::max(options_.confirm_max, options_.connect_timeout)};
+      .keepalive = true,
+      .confirm_max = std::max(options_.confirm_max, options_.connect_timeout),
+      .time_max = options_.connect_timeout};
   auto opened = loop_.connect(options_.address, socket, *this);
   if (!opened) {
     lose(opened.error().text());

@@ -1,5 +1,7 @@
 #include "server/runtime/ring_service.h"
 
+#include <algorithm>
+
 #include "ring/node/backup_console.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_metrics.h"
@@ -130,9 +132,18 @@ void RingService::step_down() {
   }
 }
 
-void RingService::maintain_store() {
+void RingService::maintain() {
   if (managed_ != nullptr) {
     managed_->maintain(control_.loop->now());
+  }
+  if (convergence_ == nullptr || !node_->has_names() || control_.loop->now() < next_name_review_) {
+    return;
+  }
+  next_name_review_ = control_.loop->now() + net::DnsIntervals().min;
+  if (std::ranges::any_of(convergence_->report().members, [](const auto& member) {
+        return member.condition >= convergence::Condition::Stranger;
+      })) {
+    node_->on_wrong_peer();
   }
 }
 

@@ -59,8 +59,9 @@ class RingService final : private ring::ConvergenceControl {
   /// Leaves the console's listener and the managed server to a successor. The console's connections
   /// stay open.
   void step_down();
-  /// Restarts a managed server that has ended. Call it several times a second.
-  void maintain_store();
+  /// Restarts a managed server that has ended, and resolves the peers' names again while the wrong
+  /// node answers. Call it several times a second.
+  void maintain();
   /// Ends the managed server, unless a successor has it. The workers must have stopped.
   base::Result<void> stop_store(const std::function<bool()>& is_interrupted);
 
@@ -112,6 +113,7 @@ class RingService final : private ring::ConvergenceControl {
   std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;
+  base::SteadyTime next_name_review_{};
   bool has_joined_ = false;
 };
 

@@ -599,7 +599,7 @@ void Server::tick() {
   log().flush();
   store_.maintain();
   durable_.maintain();
-  ring_.maintain_store();
+  ring_.maintain();
   options_.on_tick();
   if (scripts_ != nullptr && !status_.is_draining) {
     scripts_->tick(workers_.all());

@@ -4,70 +4,21 @@ import socket
 
 import pytest
 
-from support import namespaces
 from support.certificates import Authority
-from support.kvferry import one_worker, pool
+from support.kvferry import pool
 from support.lua_routes import FORWARD, FUNCTION, pool_of
-from support.name_server import NameServer, ResolverFiles
-from support.process import Process, wait_for
+from support.named_site import PORT, WAIT_SECONDS, named_site
+from support.process import wait_for
 from support.ring import Ring
-from support.wire import Wire, storage
+from support.wire import Wire
 
-PORT = 11211
-WAIT_SECONDS = 20  # Well below the minute for which an answer is kept at most.
 KEYS = [b"key%d" % number for number in range(40)]
-
-
-class Site:
-    """The servers of one test."""
-
-    def __init__(self, folder, cleanup, kvferry):
-        self._folder, self._cleanup, self._kvferry = folder, cleanup, kvferry
-        self.files = ResolverFiles(folder)
-        self.dns = self.name_server("127.0.0.53")
-        self.files.use(self.dns)
-
-    def name_server(self, host: str) -> NameServer:
-        server = NameServer(host)
-        self._cleanup.add(server.stop)
-        return server
-
-    def memcached(self, host: str, *options):
-        """Starts a server at `host`. Without options, its key "where" holds that host."""
-        server = Process(["memcached", "-l", host, "-p", PORT, "-U", "0", "-t", "1", "-u", "root", *options],
-                         self._folder / (host + ".log"))
-        self._cleanup.add(server.kill)
-
-        def is_ready():
-            try:
-                with socket.create_connection((host, PORT), 5) as direct:
-                    if not options:
-                        direct.sendall(storage("set", "where", host.encode()))
-                        assert direct.recv(100) == b"STORED\r\n"
-                return True
-            except ConnectionRefusedError:
-                return False
-        wait_for(is_ready, WAIT_SECONDS, "memcached listens")
-        return server
-
-    def start(self, *hosts, **keys):
-        """Returns the proxy and a client of it."""
-        servers = ["%s:%d:1" % (host, PORT) for host in hosts]
-        proxy = self._kvferry(one_worker(pool("main", servers, **keys)), prefix=self.files.prefix)
-        client = Wire(proxy.port())
-        self._cleanup.add(client.close)
-        return proxy, client
 
 
 @pytest.fixture(name="site")
 def fixture_site(tmp_path, cleanup, kvferry):
-    refusal = namespaces.refusal() or ResolverFiles(tmp_path).refusal()
-    if refusal:
-        pytest.skip("this test needs network and mount namespaces (%s)" % refusal)
-    network = namespaces.Namespace()
-    cleanup.add(network.close)
-    with network.entered():
-        yield Site(tmp_path, cleanup, kvferry)
+    with named_site(tmp_path, cleanup, kvferry) as site:
+        yield site
 
 
 def start_script(site, kvferry, folder, lua_pool: str, prelude: str = ""):

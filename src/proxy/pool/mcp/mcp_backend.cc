@@ -123,11 +123,20 @@ void McpBackend::on_resolved(const std::string& host, std::uint16_t port,
     return;
   }
   is_asked_ = false;
+  const bool has_moved = address_.is_set() && address.is_set() && address != address_;
   if (address.is_set()) {
     address_ = address;
   }
-  for (const auto& link : links_) {
-    link->on_address();
+  std::erase_if(leaving_, [](const auto& link) { return link->inflight() == 0; });
+  for (auto& link : links_) {
+    if (has_moved && link->phase() == McpLink::Phase::Ready) {
+      link->retire();
+      leaving_.push_back(std::exchange(
+          link, std::make_unique<McpLink>(*this, context_.loop, label_stats_->lookups)));
+      std::ranges::fill(last_calls_, LastCall());
+    } else {
+      link->on_address(has_moved);
+    }
   }
 }
 
@@ -140,17 +149,19 @@ void McpBackend::retire(DrainedCallback on_drained) {
 
 void McpBackend::shut() {
   is_shut_ = true;
-  for (const auto& link : links_) {
-    if (link->inflight() != 0) {
-      link->retire();
-      link->shut();
+  for (const auto* links : {&leaving_, &links_}) {
+    for (const auto& link : *links) {
+      if (link->inflight() != 0) {
+        link->retire();
+        link->shut();
+      }
     }
   }
 }
 
 bool McpBackend::is_drained() const {
-  return std::all_of(links_.begin(), links_.end(),
-                     [](const auto& link) { return link->inflight() == 0; });
+  const auto is_empty = [](const auto& link) { return link->inflight() == 0; };
+  return std::ranges::all_of(links_, is_empty) && std::ranges::all_of(leaving_, is_empty);
 }
 
 bool McpBackend::has_reply_room() {

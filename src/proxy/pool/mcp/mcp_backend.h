@@ -82,6 +82,7 @@ class McpBackend final : public McpServer, public McpLinkHost {
   const call::Answerer& answerer_;
   std::shared_ptr<McpLabelStats> label_stats_;  // Null if the backend is configured as down.
   std::vector<std::unique_ptr<McpLink>> links_;
+  std::vector<std::unique_ptr<McpLink>> leaving_;  // They finish their calls at a former address.
   net::Address address_;
   std::uint16_t port_ = 0;
   bool is_name_ = false;   // The host is a name, and not an address.

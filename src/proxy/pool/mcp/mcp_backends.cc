@@ -66,6 +66,9 @@ void McpBackends::release(McpServer* server) {
   const auto place = live_.find(place_of(*server));
   place->second.erase(server);
   if (place->second.empty()) {
+    if (context_.names != nullptr) {
+      context_.names->forget(place->first.first, place->first.second);
+    }
     live_.erase(place);
   }
   aside_.emplace_back(server);

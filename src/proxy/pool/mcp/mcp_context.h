@@ -36,9 +36,11 @@ class McpNames {
  public:
   /// Starts resolving `host`. The result, even an empty one, arrives later on the worker through
   /// McpBackends::on_resolved(). If the name has several addresses, they are probed with `tls`,
-  /// which is null for a backend without TLS.
+  /// which is null for a backend without TLS. Each later change of the address arrives too.
   virtual void resolve(const std::string& host, std::uint16_t port,
                        const net::TlsContextPtr& tls) = 0;
+  /// No backend has this host and port any more.
+  virtual void forget(const std::string& /*host*/, std::uint16_t /*port*/) {}
 
  protected:
   ~McpNames() = default;

@@ -104,7 +104,12 @@ void McpLink::connect() {
   }
 }
 
-void McpLink::on_address() {
+void McpLink::on_address(bool has_moved) {
+  if (has_moved && (phase_ == Phase::Connecting || phase_ == Phase::Validating)) {
+    stream_.reset();
+    carry_.clear();
+    phase_ = Phase::Starting;
+  }
   if (phase_ != Phase::Starting || start_task_.is_queued()) {
     return;
   }
@@ -112,8 +117,11 @@ void McpLink::on_address() {
     fail(McpFailure::Connecting, {});
     return;
   }
-  auto opened = loop_.connect(
-      host_.address(), net::ConnectOptions{.keepalive = host_.options().tcp_keepalive}, *this);
+  auto opened =
+      loop_.connect(host_.address(),
+                    {.keepalive = host_.options().tcp_keepalive,
+                     .time_max = std::chrono::ceil<base::Millis>(host_.options().connect_timeout)},
+                    *this);
   const net::TlsContextPtr& tls = host_.options().tls;
   if (!opened || (tls != nullptr && !(*opened)->start_tls(tls, host_.options().host))) {
     fail(McpFailure::Connecting, {});

@@ -94,8 +94,9 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   /// Whether any of the first `count` of those replies is still due.
   bool is_due(std::uint64_t count) const { return count > replies_asked_ - inflight_; }
 
-  /// Reports that the DNS lookup has finished. The host's address() has the result.
-  void on_address();
+  /// Reports that the DNS lookup has finished. The host's address() has the result. If that
+  /// `has_moved`, an unfinished attempt to connect starts again.
+  void on_address(bool has_moved = false);
   /// Stops reconnecting, and closes the connection once no call is outstanding.
   void retire();
   /// Fails outstanding calls and closes the connection. Call retire() first.

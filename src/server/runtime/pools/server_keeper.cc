@@ -97,6 +97,12 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
                                                                const ServerKeeper* before) {
   std::unique_ptr<ServerKeeper> keeper(new ServerKeeper(pool, std::move(server)));
   const placement::ServerOptions& kept = keeper->server_;
+  auto address = fixed_address_of(kept);
+  if (!address && !kept.is_unix && !kept.host.empty()) {
+    keeper->dns_ = std::make_unique<net::DnsTracker>(
+        pool.context.loop, pool.context.resolver, name_to_resolve(kept), kept.port,
+        [named = keeper.get()](const auto& answer) { named->on_resolved(answer); });
+  }
   if (before != nullptr) {
     keeper->take_over(*before);
   }
@@ -108,22 +114,16 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
   if (auto opened = keeper->open_delete_log(); !opened) {
     return std::move(opened).error();
   }
-  auto address = fixed_address_of(kept);
   if (address) {
     keeper->address_ = *address;
   } else if (kept.is_unix) {
     return std::move(address).error();
-  } else {
-    keeper->dns_ = std::make_unique<net::DnsTracker>(
-        pool.context.loop, pool.context.resolver, name_to_resolve(kept), kept.port,
-        [named = keeper.get()](const auto& answer) { named->on_resolved(answer); });
   }
   return keeper;
 }
 
 void ServerKeeper::take_address(const ServerKeeper& other) {
-  address_ = other.address_;
-  addresses_ = other.addresses_;
+  address_ = dns_ == nullptr ? other.address_ : dns_->adopt(other.address_);
 }
 
 void ServerKeeper::take_over(const ServerKeeper& before) {
@@ -230,20 +230,19 @@ void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
     }
     return;
   }
-  addresses_ = answer->addresses;
   if (net::update_address(address_, *answer)) {
     on_moved();
   }
 }
 
 void ServerKeeper::search_addresses() {
-  if (addresses_.size() < 2) {
+  if (dns_ == nullptr || dns_->addresses().size() < 2) {
     return;
   }
   if (search_ == nullptr) {
     const auto on_found = [this](const net::Address& address) {
       // The name may have lost the address during the search.
-      if (std::ranges::find(addresses_, address) == addresses_.end()) {
+      if (std::ranges::count(dns_->addresses(), address) == 0) {
         return;
       }
       context_.log.write(base::LogLevel::Notice, "pool", "using another address of a backend",
@@ -262,7 +261,7 @@ void ServerKeeper::search_addresses() {
                                       .host = server_.host,
                                       .on_found = on_found});
   }
-  search_->start(address_, addresses_);
+  search_->start(address_, dns_->addresses());
 }
 
 void ServerKeeper::on_moved() {

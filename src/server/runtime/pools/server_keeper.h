@@ -23,7 +23,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "core/base/result.h"
 #include "core/net/dns_tracker.h"
@@ -148,7 +147,6 @@ class ServerKeeper {
   const net::TlsContextPtr& tls_;
   placement::ServerOptions server_;
   net::Address address_;
-  std::vector<net::Address> addresses_;  // All addresses of its name; empty unless it has a name.
   std::shared_ptr<backend::BackendHealth> health_;
   backend::ServerWatch watch_;
   net::Timer timer_;        // Until the next check.

@@ -1,56 +1,61 @@
 #include "server/runtime/scripts/script_addresses.h"
 
-#include "core/net/dns_tracker.h"
+#include <algorithm>
 
 namespace kvferry::runtime {
 
+ScriptAddresses::ScriptAddresses(net::Loop& loop, net::Resolver& resolver, base::Log& log)
+    : loop_(loop),
+      resolver_(resolver),
+      log_(log),
+      drop_task_(net::Task::Callback::to<&ScriptAddresses::drop_unused>(this)) {}
+
 void ScriptAddresses::find(const std::string& host, std::uint16_t port,
-                           const net::TlsContextPtr& tls, Callback callback) {
-  resolver_.resolve(host, port,
-                    [this, alive = std::weak_ptr(alive_), key = HostAndPort(host, port), tls,
-                     callback = std::move(callback)](const base::Result<net::Resolution>& found) {
-                      if (alive.expired()) {
-                        return;
-                      }
-                      if (found) {
-                        choose(key, tls, *found, callback);
-                      } else {
-                        callback({});
-                      }
-                    });
+                           const net::TlsContextPtr& tls, const Listener& listener) {
+  Name& name = names_[{host, port}];
+  name.listeners.insert(listener);
+  name.is_asked = true;
+  if (std::exchange(name.tls, tls) != tls) {
+    name.search.reset();
+  }
+  if (name.dns == nullptr) {
+    name.dns = std::make_unique<net::DnsTracker>(
+        loop_, resolver_, host, port,
+        [this, &name](const auto& found) { on_resolved(name, found); });
+  }
+  name.dns->refresh_soon();
 }
 
-void ScriptAddresses::choose(const HostAndPort& key, const net::TlsContextPtr& tls,
-                             const net::Resolution& resolution, Callback callback) {
-  if (names_.size() > kScriptNamesMax) {
-    std::erase_if(names_, [](const auto& entry) { return entry.second.waiting.empty(); });
+void ScriptAddresses::on_resolved(Name& name, const base::Result<net::Resolution>& found) {
+  std::erase_if(name.listeners, [](const Listener& listener) { return listener.expired(); });
+  if (name.listeners.empty()) {
+    loop_.defer(drop_task_);
   }
-  Name& name = names_[key];
-  name.waiting.push_back(std::move(callback));
-  if (name.search != nullptr && name.search->is_searching()) {
+  const bool has_moved = found && net::update_address(name.address, *found);
+  if (!has_moved && !name.is_asked) {
     return;
   }
-  static_cast<void>(net::update_address(name.address, resolution));
-  if (resolution.addresses.size() > 1) {
-    if (name.search == nullptr || name.tls != tls) {
-      name.tls = tls;
-      make_search(key.first, name);
+  if (found && found->addresses.size() > 1) {
+    if (name.search == nullptr) {
+      make_search(name);
     }
-    name.search->start(name.address, resolution.addresses);
-    if (name.search->is_searching()) {
-      return;
-    }
+    name.search->start(name.address, found->addresses);
   }
-  answer(name);
+  if (name.search == nullptr || !name.search->is_searching()) {
+    answer(name);
+  }
 }
 
-void ScriptAddresses::make_search(const std::string& host, Name& name) {
-  const auto on_found = [this, host, &name](const net::Address& address) {
-    log_.write(base::LogLevel::Notice, "lua", "using another address of a backend",
-               {{"backend", host},
-                {"unreachable", name.address.to_string()},
-                {"address", address.to_string()}});
-    name.address = address;
+void ScriptAddresses::make_search(Name& name) {
+  const auto on_found = [this, &name](const net::Address& address) {
+    // The name may have lost the address during the search.
+    if (std::ranges::count(name.dns->addresses(), address) != 0) {
+      log_.write(base::LogLevel::Notice, "lua", "using another address of a backend",
+                 {{"backend", name.dns->host()},
+                  {"unreachable", name.address.to_string()},
+                  {"address", address.to_string()}});
+      name.address = address;
+    }
     answer(name);
   };
   name.search = std::make_unique<backend::AddressSearch>(
@@ -58,15 +63,22 @@ void ScriptAddresses::make_search(const std::string& host, Name& name) {
                                     .timeout = backend::kAddressCheckTimeout,
                                     .question = {},
                                     .tls = name.tls,
-                                    .host = host,
+                                    .host = name.dns->host(),
                                     .on_found = on_found,
                                     .on_unchanged = [&name] { answer(name); }});
 }
 
 void ScriptAddresses::answer(Name& name) {
-  for (const Callback& callback : std::exchange(name.waiting, {})) {
-    callback(name.address);
+  name.is_asked = false;
+  for (const Listener& listener : name.listeners) {
+    if (const auto callback = listener.lock()) {
+      (*callback)(name.address);
+    }
   }
+}
+
+void ScriptAddresses::drop_unused() {
+  std::erase_if(names_, [](const auto& entry) { return entry.second.listeners.empty(); });
 }
 
 }  // namespace kvferry::runtime

@@ -65,7 +65,7 @@ ScriptControl::ScriptControl(Setup setup)
   }
   shared_.resolve = [this](const std::string& host, std::uint16_t port,
                            const net::TlsContextPtr& tls,
-                           const ScriptAddresses::Callback& on_resolved) {
+                           const ScriptAddresses::Listener& on_resolved) {
     setup_.loop.post(
         [this, host, port, tls, on_resolved] { addresses_.find(host, port, tls, on_resolved); });
   };

@@ -168,19 +168,23 @@ bool ScriptWorker::has_reply_room() {
 
 void ScriptWorker::resolve(const std::string& host, std::uint16_t port,
                            const net::TlsContextPtr& tls) {
-  if (!resolving_.emplace(host, port).second) {
+  Name& name = names_[{host, port}];
+  if (std::exchange(name.is_asked, true)) {
     return;  // The answer goes to every backend with this host and port.
   }
-  setup_.shared.resolve(
-      host, port, tls,
-      [this, host, port, mailbox = setup_.loop.mailbox(), alive = is_alive_](const auto& address) {
-        mailbox->post([this, host, port, address, alive] {
-          if (*alive) {
-            resolving_.erase({host, port});
-            backends_->on_resolved(host, port, address);
-          }
+  if (name.on_address == nullptr) {
+    name.on_address = std::make_shared<ScriptShared::OnAddress>(
+        [this, host, port, mailbox = setup_.loop.mailbox(),
+         alive = is_alive_](const auto& address) {
+          mailbox->post([this, host, port, address, alive] {
+            if (*alive && names_.contains({host, port})) {
+              names_.at({host, port}).is_asked = false;
+              backends_->on_resolved(host, port, address);
+            }
+          });
         });
-      });
+  }
+  setup_.shared.resolve(host, port, tls, name.on_address);
 }
 
 std::string uri_encode(std::string_view bytes) {

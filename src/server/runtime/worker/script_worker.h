@@ -45,10 +45,10 @@ struct ScriptFigures {
 /// The state that the ScriptWorkers of all workers share.
 class ScriptShared {
  public:
-  /// Resolves a host name. Any worker may call it, and `on_resolved` runs on that worker.
-  using Resolve =
-      std::function<void(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls,
-                         std::function<void(const net::Address&)> on_resolved)>;
+  using OnAddress = std::function<void(const net::Address&)>;
+  /// Resolves a host name; see ScriptAddresses::find(). Any worker may call it.
+  using Resolve = std::function<void(const std::string& host, std::uint16_t port,
+                                     const net::TlsContextPtr& tls, std::weak_ptr<OnAddress>)>;
 
   /// Writes a Lua state's memory profile (`-o proxy_memprofile`) to `diagnostics`, unless it is
   /// empty. As in memcached, it does not go to the log.
@@ -143,11 +143,17 @@ class ScriptWorker final : private lua::PoolMaker,
 
   // pool::McpNames
   void resolve(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls) override;
+  void forget(const std::string& host, std::uint16_t port) override { names_.erase({host, port}); }
+
+  struct Name {
+    std::shared_ptr<ScriptShared::OnAddress> on_address;
+    bool is_asked = false;
+  };
 
   Setup setup_;
   ScriptFigures& figures_;
   std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);  // Guards DNS callbacks.
-  std::set<std::pair<std::string, std::uint16_t>> resolving_;      // Hosts and ports.
+  std::map<std::pair<std::string, std::uint16_t>, Name> names_;    // By host and port.
   std::unique_ptr<pool::McpBackends> backends_;
   std::unique_ptr<lua::WorkerState> state_;
   std::map<std::string, base::SteadyTime, std::less<>> tracebacks_;  // Text to when it was logged.

@@ -108,6 +108,52 @@ TEST_F(DnsTrackerTest, RefreshKeepsTheMinimumInterval) {
   EXPECT_EQ(resolver_.hosts.size(), 1U);
 }
 
+TEST_F(DnsTrackerTest, AnEarlyRefreshIsPostponedAndNotDropped) {
+  const auto tracker = make({.min = Millis(30), .max = kNever, .after_failure = kNever});
+  tracker->start();
+  resolver_.answer(0, {"10.0.0.1"}, Seconds(3600));
+  tracker->refresh();
+  EXPECT_TRUE(await_queries(2));
+}
+
+class NameCheckTest : public DnsTrackerTest {
+ protected:
+  NameCheckTest() {
+    tracker_->start();
+    resolver_.answer(0, {"10.0.0.1"});
+  }
+  void check() {
+    const Address address = answers_.front()->addresses.front();
+    (*address.name_check())(address, [this](bool has_it) { verdicts_.push_back(has_it); });
+  }
+
+  std::unique_ptr<DnsTracker> tracker_ = make();
+  std::vector<bool> verdicts_;
+};
+
+TEST_F(NameCheckTest, FailsAfterTheUserHasReceivedTheNewAddress) {
+  check();
+  ASSERT_TRUE(await_queries(2));
+  EXPECT_TRUE(verdicts_.empty());
+  resolver_.answer(1, {"10.0.0.2"});
+  EXPECT_EQ(answers_.size(), 2U);
+  EXPECT_EQ(verdicts_, std::vector{false});
+}
+
+TEST_F(NameCheckTest, PassesIfTheLookupFails) {
+  check();
+  ASSERT_TRUE(await_queries(2));
+  resolver_.callbacks.at(1)(failure());
+  EXPECT_EQ(verdicts_, std::vector{true});
+}
+
+TEST_F(NameCheckTest, PassesIfTheTrackerIsGone) {
+  tracker_.reset();
+  check();
+  ASSERT_TRUE(rig_.run_until([&] { return !verdicts_.empty(); }));
+  EXPECT_EQ(verdicts_, std::vector{true});
+}
+
 TEST_F(DnsTrackerTest, DropsAnAnswerThatArrivesAfterItsDestruction) {
   make()->start();
   resolver_.answer(0, {"10.0.0.1"});

@@ -119,7 +119,8 @@ void SubscriberFeed::connect() {
                        loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
     return;
   }
-  auto opened = loop_.connect(setup.address, net::ConnectOptions{.keepalive = true}, *this);
+  auto opened = loop_.connect(setup.address,
+                              {.keepalive = true, .time_max = options().connect_timeout}, *this);
   if (!opened || (setup.tls != nullptr && !(*opened)->start_tls(setup.tls, setup.server.host))) {
     // The timer reports the failure, because the caller is still requesting the connection.
     state_ = State::Connecting;
