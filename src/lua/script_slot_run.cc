@@ -244,9 +244,9 @@ void ScriptSlot::answer_with(RouteReply& reply) {
     return;
   }
   if (!reply.is_ok() && reply.type() != request::AnswerType::Error) {
-    answer_failure(kBackendFailureLine, reply.failure()
-                                            ? reply.failure()
-                                            : call::outcome_unknown(call::FailureKind::BadReply));
+    answer_failure(
+        reply.lacked_room() ? request::kNoRoomLine : kBackendFailureLine,
+        reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::BadReply));
     return;
   }
   answer(reply.bytes(), reply.wire_code(), call::ReplyOrigin::Answerer, reply.failure());

@@ -58,7 +58,8 @@ class Site:
         return proxy, client
 
     def _redis_server(self, host: str, *words) -> Process:
-        server = Process(["redis-server", *words, "--bind", host, "--port", PORT, "--dir", self._folder], self._folder / (host + ".log"))
+        server = Process(["redis-server", *words, "--bind", host, "--port", PORT, "--dir", self._folder],
+                         self._folder / (host + ".log"))
         self._cleanup.add(server.kill)
         wait_for(lambda: is_open(host, PORT), WAIT_SECONDS, "redis-server listens")
         return server

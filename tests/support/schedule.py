@@ -12,11 +12,12 @@ ENGINES = ["epoll", "uring"]
 ON_BOTH_ENGINES = {
     # Transport
     "test_basic_proxy", "test_bad_backends", "test_descriptor_reserve", "test_memcached_listeners", "test_workers",
+    "test_moved_names",
     # TLS
     "test_lua_tls", "test_redis_tls", "test_tls",
     # Back-pressure
     "test_big_values", "test_clients_behave_badly", "test_redis_slow_reader", "test_stalled_uploads",
-    "test_downloads", "test_value_sizes",
+    "test_downloads", "test_value_sizes", "test_crowds",
     # Upgrades and restarts
     "test_restart", "test_takeover", "test_client_max_age",
 }

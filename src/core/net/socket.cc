@@ -239,6 +239,15 @@ std::size_t unsent_bytes(int fd) noexcept {
   return ioctl(fd, TIOCOUTQ, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
 }
 
+std::optional<base::Millis> time_without_sending(int fd) noexcept {
+  tcp_info info{};
+  socklen_t size = sizeof(info);
+  if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) {
+    return std::nullopt;
+  }
+  return base::Millis(info.tcpi_last_data_sent);
+}
+
 Address peer_address(int fd) noexcept {
   sockaddr_storage storage{};
   socklen_t size = sizeof(storage);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <sys/types.h>
 #include <utility>
 
@@ -62,6 +63,8 @@ int take_socket_error(int fd) noexcept;
 bool has_input(int fd) noexcept;
 /// Returns how much output the kernel holds that the peer has not received.
 std::size_t unsent_bytes(int fd) noexcept;
+/// Returns for how long the TCP socket `fd` has sent no data, or nothing for another socket.
+std::optional<base::Millis> time_without_sending(int fd) noexcept;
 /// Returns the address to which `fd` is bound, or an unset one on failure.
 Address local_address(int fd) noexcept;
 /// Returns the peer's address, or an unset one if the peer has disconnected.

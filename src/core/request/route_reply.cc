@@ -116,6 +116,7 @@ void RouteReply::take(const call::ReplyPart& part, base::MemoryBudget* budget) {
   add_part(part, budget);
   if (part.is_last && is_closed_) [[unlikely]] {
     fail(call::outcome_unknown(call::FailureKind::Overload));
+    lacked_room_ = true;
   } else if (part.is_last) {
     is_complete_ = true;
     classify();
@@ -161,6 +162,7 @@ bool RouteReply::assign(std::string_view line, std::string_view value) {
 
 void RouteReply::fail(call::Failure failure) {
   reset();
+  lacked_room_ = false;
   failure_ = failure;
   is_complete_ = true;
   origin_ = call::ReplyOrigin::Failure;

@@ -130,6 +130,9 @@ class RouteReply {
   /// A failure of a memcached request has no bytes.
   std::string_view bytes() const;
 
+  /// Whether the reply has failed because it did not fit in the memory limit.
+  bool lacked_room() const { return lacked_room_ && failure_; }
+
   /// The time from dispatch to arrival. It is 0 for the local cache.
   base::Micros elapsed{};
   /// The backend's name for log lines, or null if it has none.
@@ -138,7 +141,7 @@ class RouteReply {
  private:
   void classify();
   void add_part(const call::ReplyPart& part, base::MemoryBudget* budget) {
-    if (part.is_first && part.is_last && part.bytes.size() <= HeldReplies::kStepBytes) [[likely]] {
+    if (part.is_first && part.is_last && part.bytes.size() <= base::kChargeStepBytes) [[likely]] {
       bytes_ = part.bytes;
     } else {
       add_counted_part(part, budget);
@@ -169,6 +172,7 @@ class RouteReply {
   bool is_own_ = false;
   bool is_complete_ = false;
   bool is_closed_ = false;
+  bool lacked_room_ = false;
   bool is_ok_ = false;
   bool has_value_ = false;
   bool is_redis_ = false;

@@ -30,6 +30,8 @@ constexpr base::Millis kBehindAge{1000};
 constexpr std::string_view kSpared =
     "the circuit breaker is open because most calls to the backend fail";
 
+constexpr std::string_view kTooManyBytes = "backend queue is full (max_queue_bytes)";
+
 /// Caps the back-off, so that a backend that has recovered is used within the pool's retry time.
 base::Millis backoff_max(const PoolOptions& options) {
   return std::min(options.backoff_max, std::max(options.backoff_min, options.retry_timeout));
@@ -88,16 +90,28 @@ void Link::spare(bool is_spared) {
 
 std::optional<FailureKind> Link::look_closely() {
   const bool is_full = inflight_ >= host_.options().max_inflight ||
-                       queued_bytes() >= limits_.queue_bytes || !host_.may_pass();
+                       queued_bytes() - unsent_exempt_bytes() >= limits_.queue_bytes ||
+                       !host_.may_pass();
   return is_full ? std::optional(FailureKind::Overload) : std::nullopt;
+}
+
+std::uint64_t Link::unsent_exempt_bytes() const {
+  const std::uint64_t later = written_ - std::min(written_, exempt_to_);
+  return std::min(exempt_bytes_, queued_bytes() - std::min(queued_bytes(), later));
+}
+
+void Link::exempt(std::size_t bytes) {
+  exempt_bytes_ = unsent_exempt_bytes() + bytes;
+  exempt_to_ = written_;
 }
 
 Failure Link::explain(FailureKind refusal) const {
   if (refusal == FailureKind::Overload) {
     const bool is_late = (late_ != nullptr && !late_->empty()) ||
                          (!calls_.empty() && age(calls_.front()->sent_at_ms) >= kBehindAge);
+    const bool has_many_bytes = resp_ != nullptr && inflight_ < limits_.inflight;
     return {.kind = refusal,
-            .detail = is_spared_ ? kSpared : std::string_view(),
+            .detail = is_spared_ ? kSpared : (has_many_bytes ? kTooManyBytes : ""),
             .is_backend_behind = is_spared_ || is_late};
   }
   const bool is_of_attempt = refusal == FailureKind::Down || refusal == FailureKind::ConnectRefused;
@@ -190,11 +204,15 @@ void Link::connect() {
   }
   const base::Millis confirm_max =
       limits_.reply.count() == 0 ? base::Millis(0) : std::max(limits_.reply, kConfirmMin);
+  const base::Millis connect_max = host_.options().connect_timeout;
   auto opened = loop_.connect(
       host_.address(),
       // A pinned link uses keepalive, so that a blocked client learns when its server is gone.
       net::ConnectOptions{.keepalive = host_.options().tcpkeepalive || use_ == Use::Pinned,
-                          .confirm_max = confirm_max},
+                          .confirm_max = confirm_max,
+                          .time_max = limits_.queue.count() == 0
+                                          ? connect_max
+                                          : std::min(connect_max, limits_.queue)},
       *this);
   if (!opened || !host_.secure(**opened)) {
     const bool lacks_descriptor = !opened && opened.error().code() == base::ErrorCode::Exhausted;
@@ -212,7 +230,7 @@ void Link::connect() {
   owes_word_ = true;
   kept_from_ = answered_to_;
   greet();
-  loop_.timers().arm(timer_, loop_.now() + host_.options().connect_timeout);
+  loop_.timers().arm(timer_, loop_.now() + connect_max);
 }
 
 /// The first bytes of a connection are those of the greeting, if there is one.
@@ -410,6 +428,9 @@ void Link::on_closed(int error) {
     host_.on_link_empty(*this);
     return;
   }
+  if (error == net::kAddressLost) {
+    host_.on_link_lost(*this);  // The calls wait for the new address, as they do for a restart.
+  }
   if (phase() == Phase::Connecting && !dialer_.is_checking()) {
     fail(Failure{
         .kind = error == ETIMEDOUT ? FailureKind::ConnectTimeout : FailureKind::ConnectRefused,
@@ -459,6 +480,7 @@ void Link::close_stream() {
   }
   output_ = &held_;
   kept_.clear();
+  exempt_bytes_ = 0;
   if (is_delivering_) {
     obstacles_ = kCut;
   } else {

@@ -151,6 +151,10 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   }
   /// Queues `call`, whose bytes were written, for its reply.
   void commit(call::Call& call);
+  /// Keeps the last `bytes` that were written from counting against max_queue_bytes, so that one
+  /// large request makes admit() refuse no other. Its sender must have checked has_queue_room().
+  void exempt(std::size_t bytes);
+  bool has_queue_room() const { return queued_bytes() < limits_.queue_bytes; }
   /// As commit(), for a streamed request on an exclusive link: the body follows through on_body().
   void commit_upload(call::Call& call);
 
@@ -259,6 +263,7 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::optional<FailureKind> prepare();
   /// The part of admit() for a reached limit. Under the circuit breaker, every call comes here.
   std::optional<FailureKind> look_closely();
+  std::uint64_t unsent_exempt_bytes() const;
 
   void connect();
   void greet();
@@ -368,7 +373,9 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   base::SteadyTime late_since_{};  // When timeouts were last reported to the host.
   base::SteadyTime idle_since_{};
   std::uint64_t written_before_ = 0;  // written_ at the last keep_house().
-  call::Call* upload_ = nullptr;      // The call whose body is being sent.
+  std::uint64_t exempt_bytes_ = 0;
+  std::uint64_t exempt_to_ = 0;   // Where the last exempt request ends.
+  call::Call* upload_ = nullptr;  // The call whose body is being sent.
 };
 
 /// A paused link is reported as stalled once its front call is this old, and then at this interval.

@@ -18,9 +18,6 @@ namespace {
 constexpr std::string_view kCutLine = "SERVER_ERROR backend failure\r\n";
 constexpr std::string_view kKeyTooLongLine = "CLIENT_ERROR key too long\r\n";
 constexpr std::string_view kMalformedLine = "CLIENT_ERROR malformed request\r\n";
-constexpr std::string_view kNoRoomLine =
-    "SERVER_ERROR kvferry: the reply does not fit in this client's share of memory_limit; ask for "
-    "fewer values at once\r\n";
 /// A reply of up to this size is delivered whole.
 constexpr std::size_t kWholeReplyBytesMax = std::size_t{2} << 20;
 
@@ -132,8 +129,8 @@ void SplitGet::discard(Call& call) {
 }
 
 void SplitGet::complete(Part& part) {
-  if (held_.is_full(calls_.budget()) && part.bytes.size() > kNoRoomLine.size()) {
-    std::string(kNoRoomLine).swap(part.bytes);
+  if (held_.is_full(calls_.budget()) && part.bytes.size() > request::kNoRoomLine.size()) {
+    std::string(request::kNoRoomLine).swap(part.bytes);
     part.code = ReplyCode::ServerError;
     part.failure = call::outcome_unknown(call::FailureKind::Overload);
   }

@@ -204,7 +204,7 @@ void BinaryClient::send(const Packet& packet) {
   const auto key_limit = service().options_.words == memcache::ErrorWords::Store
                              ? memcache_binary::KeyLimit::Decoded
                              : memcache_binary::KeyLimit::Wire;
-  const bool is_refused = service().context_.budget.is_exhausted();
+  const bool is_refused = service().context_.budget.is_exhausted_for(session_.outstanding());
   memcache::Request request;
   if (is_refused || !memcache_binary::compose_text_request(packet, key_limit, desk.request_text(),
                                                            request)) [[unlikely]] {

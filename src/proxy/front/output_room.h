@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "core/base/clock.h"
+#include "core/base/memory_budget.h"
 
 namespace kvferry::front {
 
@@ -29,6 +30,12 @@ inline constexpr std::size_t kRoomMemoryPercent = 50;
 /// Up to this part of the limit, a reply is still buffered if other clients wait behind it. From
 /// three quarters on, their large merges would fail.
 inline constexpr std::size_t kSpillMemoryPercent = 70;
+inline constexpr std::size_t kWholePercent = 100;
+
+inline bool is_memory_above(const base::MemoryBudget& budget, std::size_t percent) {
+  return budget.limit_bytes() != 0 &&
+         budget.used_bytes() > budget.limit_bytes() / kWholePercent * percent;
+}
 
 class OutputRoom {
  public:

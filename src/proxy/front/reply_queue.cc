@@ -13,7 +13,6 @@ using call::ReplyPart;
 
 namespace {
 
-constexpr std::size_t kWholePercent = 100;
 /// This is a little more than a quarter of the limit for the output, and one for early replies.
 constexpr std::size_t kHoardPercent = 55;
 constexpr int kChecksPerStallTimeout = 8;
@@ -68,11 +67,13 @@ void ReplyQueue::arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
 /// prevent that for replies that arrive in one part, such as those of routes and other nodes.
 [[gnu::always_inline]] inline bool ReplyQueue::hoards_memory() const {
   const std::size_t unread = stream_->output_bytes() + early_bytes_;
-  if (unread <= 2 * call::kSpillBytesMax) [[likely]] {
+  if (unread <= kOutputWindowBytes) [[likely]] {
     return false;
   }
+  service_.paused_readers_.review();
   const std::size_t limit = service_.context_.budget.limit_bytes();
-  return limit != 0 && unread > limit / kWholePercent * kHoardPercent;
+  return limit != 0 && unread > 2 * call::kSpillBytesMax &&
+         unread > limit / kWholePercent * kHoardPercent;
 }
 
 /// Returns true if the replies that wait behind an earlier one use too much memory. Each has its
@@ -178,7 +179,7 @@ Flow ReplyQueue::on_early_reply(Call& call, const ReplyPart& part) {
     call.is_done = true;
     call.is_paused = false;  // Its source no longer refers to the call.
     early_bytes_ += call.stash.size();
-    if (early_bytes_ > call::kSpillBytesMax && is_shown && hoards_memory()) [[unlikely]] {
+    if (early_bytes_ > kOutputWindowBytes && is_shown && hoards_memory()) [[unlikely]] {
       owner_.on_stalled();
     }
   } else if (hoards_early_replies() ||
@@ -371,12 +372,6 @@ void ReplyQueue::on_output_look() {
 std::size_t ReplyQueue::output_bytes_max() const {
   const std::size_t limit = service_.context_.budget.limit_bytes();
   return limit == 0 ? kOutputRoomBytesMax : std::min(kOutputRoomBytesMax, limit / 4);
-}
-
-bool ReplyQueue::is_memory_above(std::size_t percent) const {
-  const base::MemoryBudget& budget = service_.context_.budget;
-  return budget.limit_bytes() != 0 &&
-         budget.used_bytes() > budget.limit_bytes() / kWholePercent * percent;
 }
 
 void ReplyQueue::discard_all() {

@@ -93,6 +93,8 @@ class ReplyQueue {
   /// Writes a pushed message, and returns unread_bytes().
   std::size_t push(std::string_view bytes);
   std::size_t unread_bytes() const;
+  /// Returns the size of the output, and of the complete replies that wait for an earlier one.
+  std::size_t held_bytes() const { return is_closed_ ? 0 : stream_->output_bytes() + early_bytes_; }
 
   /// Whether the client has so much unread output that its requests must wait.
   bool is_out_of_room() const { return stream_->output_bytes() > room_.bytes(); }
@@ -141,7 +143,9 @@ class ReplyQueue {
   std::size_t output_bytes_max() const;
   bool hoards_memory() const;
   bool hoards_early_replies() const;
-  bool is_memory_above(std::size_t percent) const;
+  bool is_memory_above(std::size_t percent) const {
+    return front::is_memory_above(service_.context_.budget, percent);
+  }
 
   template <auto Method>
   void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay);

@@ -208,6 +208,7 @@ BinaryDesk& Service::binary_desk() {
 }
 
 void Service::keep_house() {
+  paused_readers_.review();
   if (binary_desk_ != nullptr) {
     binary_desk_->trim();
   }

@@ -30,6 +30,7 @@
 #include "core/watch/hub.h"
 #include "proxy/front/binary_reply.h"
 #include "proxy/front/credentials.h"
+#include "proxy/front/paused_readers.h"
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/resp_options.h"
 #include "proxy/front/service_stats.h"
@@ -284,6 +285,7 @@ class Service final : public net::AcceptHandler {
   redis::KeyPlaces resp_keys_;
   base::List<Session, SessionTag> sessions_;
   Takeover takeover_{*this};
+  PausedReaders paused_readers_{*this, context_};
   std::string pool_name_;
   std::string refusal_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.

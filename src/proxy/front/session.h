@@ -116,6 +116,7 @@ class Session final : public net::StreamHandler,
 
  private:
   // These classes are the Redis side of a session.
+  friend class PausedReaders;
   friend class RespClient;
   friend class RespConnection;
   friend class RespSubscriber;
@@ -167,6 +168,7 @@ class Session final : public net::StreamHandler,
   bool accepts_output() const override {
     return phase_ == Phase::Open && stream_->output_bytes() <= kOutputWindowBytes;
   }
+  std::size_t outstanding() const override { return replies_.size(); }
   void write(std::string_view bytes) override { replies_.write(bytes); }
 
   // ReplyOwner

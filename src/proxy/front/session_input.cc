@@ -285,7 +285,7 @@ bool Session::guard_unfinished() {
     body_.stop_waiting();
     return true;
   }
-  if (is_large && service_.context_.budget.is_exhausted()) {
+  if (is_large && service_.context_.budget.must_drop_input(carry_.size())) {
     service_.stats_->memory_refusals.add(1);
     give_up_unfinished(kNoMemoryLine);
     return false;
@@ -379,7 +379,7 @@ bool Session::dispatch(const memcache::Request& request) {
   if (request.key_count == 0 &&
       !service_.options_.hooked[static_cast<std::size_t>(request.command)]) [[unlikely]] {
     answer_locally(request);
-  } else if (service_.context_.budget.is_exhausted()) [[unlikely]] {
+  } else if (service_.context_.budget.is_exhausted_for(replies_.size())) [[unlikely]] {
     refuse_memory(request);
   } else if (is_sound(request)) [[likely]] {
     Call& call = make_call(request);

@@ -29,6 +29,8 @@ class SessionPort : public call::ReplySink {
 
   /// If calls are outstanding, this returns true and stops parsing until all are answered.
   virtual bool hold_if_outstanding() = 0;
+  /// Returns the number of unanswered requests.
+  virtual std::size_t outstanding() const = 0;
   /// Stops parsing if too many calls are in flight.
   virtual void hold_if_full() = 0;
   /// Counts a request against this event-loop iteration's share, and calls hold_if_full().

@@ -21,6 +21,7 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/net/loop.h"
+#include "core/request/held_replies.h"
 #include "core/request/route_reply.h"
 #include "core/request/route_request.h"
 #include "proxy/route/keys/key_locations.h"
@@ -60,6 +61,12 @@ struct RouteSetup {
 };
 
 inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r\n";
+/// Returns the error for a memcached client. Only a reply that was too large for the memory limit
+/// causes an overload after the request has been sent.
+inline std::string_view failure_line_of(call::Failure failure) {
+  return failure == call::outcome_unknown(call::FailureKind::Overload) ? request::kNoRoomLine
+                                                                       : kBackendFailureLine;
+}
 /// The counterpart of kBackendFailureLine for Redis clients.
 inline constexpr std::string_view kNoAnswerLine =
     "-TIMEOUT kvferry: no reply within this route's timeout; the command may have run\r\n";

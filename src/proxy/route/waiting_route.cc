@@ -125,7 +125,7 @@ void RouteRun::answer_null() {
 }
 
 void RouteRun::answer_failure(call::Failure failure) {
-  answer(request_.is_redis() ? kNoAnswerLine : kBackendFailureLine, ReplyCode::ServerError,
+  answer(request_.is_redis() ? kNoAnswerLine : failure_line_of(failure), ReplyCode::ServerError,
          ReplyOrigin::Failure, failure);
 }
 

@@ -19,6 +19,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/base/memory_budget.h"
 #include "core/base/slots.h"
 #include "core/call/call.h"
 #include "core/net/loop.h"
@@ -100,7 +101,7 @@ class EnginePort final : public ring::MessageTarget, public BatchTarget {
   std::vector<Job> outbox_;
   std::shared_ptr<Return> return_;
   net::Task flush_task_{net::Task::Callback::to<&EnginePort::flush>(this)};
-  SteppedCharge charge_;          // The sum of Waiting::bytes.
+  base::SteppedCharge charge_;    // The sum of Waiting::bytes.
   std::size_t posted_bytes_ = 0;  // The size of the posts in outbox_.
   std::uint64_t last_ticket_;
   bool is_redis_;

@@ -166,8 +166,11 @@ void RequestBatcher::schedule(Lane& lane) {
   loop_.defer(flush_task_);
 }
 
-RequestBatcher::Run RequestBatcher::next_run(const Lane& lane) {
-  const std::size_t read_bytes = lane.client->read_bytes;
+RequestBatcher::Run RequestBatcher::next_run(const Lane& lane) const {
+  // A crowd of new clients probably asks for what the others read.
+  const std::size_t read_bytes = lane.client->read_bytes != 0
+                                     ? lane.client->read_bytes
+                                     : std::max(recent_read_bytes_, kReplicatedReadBytesMax);
   const Item& first = lane.items.front();
   Run run;
   for (const Item& item : lane.items) {
@@ -383,8 +386,10 @@ void RequestBatcher::forget(Client& client, const Item& item) {
 
 void RequestBatcher::answer(Client& client, Item item, Outcome outcome, std::string_view reply) {
   if (item.is_read() && outcome == Outcome::Done) {
-    client.read_bytes =
-        std::max(reply.size(), client.read_bytes - (client.read_bytes / kReadBytesDecay));
+    client.read_bytes = client.read_bytes == 0 ? kReplicatedReadBytesMax : client.read_bytes;
+    for (std::size_t* const expected : {&client.read_bytes, &recent_read_bytes_}) {
+      *expected = std::max(reply.size(), *expected - (*expected / kReadBytesDecay));
+    }
   }
   forget(client, item);
   if (item.is_compound && outcome == Outcome::Done) [[unlikely]] {

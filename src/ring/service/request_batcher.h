@@ -33,6 +33,7 @@
 #include <vector>
 
 #include "core/base/callback.h"
+#include "core/base/memory_budget.h"
 #include "core/base/object_pool.h"
 #include "core/call/call.h"
 #include "core/net/loop.h"
@@ -169,9 +170,9 @@ class RequestBatcher {
     call::ClientId id;
     Lane* lanes = nullptr;
     std::uint64_t ring = 0;
-    std::size_t logged = 0;                            // The requests of Path::Log,
-    std::size_t unlogged = 0;                          // and those of Path::Engine.
-    std::size_t read_bytes = kReplicatedReadBytesMax;  // The expected size of a read's reply.
+    std::size_t logged = 0;      // The requests of Path::Log,
+    std::size_t unlogged = 0;    // and those of Path::Engine.
+    std::size_t read_bytes = 0;  // The expected size of a read's reply; 0 before its first one.
   };
 
   /// The latest batch of a range with writes, or the latest without.
@@ -184,7 +185,7 @@ class RequestBatcher {
   void append(Lane& lane, call::Call& call, const LogRequest& request, const Terms& terms);
   Lane& lane_of(Client& client, std::uint32_t range);
   void schedule(Lane& lane);
-  static Run next_run(const Lane& lane);
+  Run next_run(const Lane& lane) const;
   void on_iteration_end() { submit_ready(true); }
   void submit_ready(bool may_gather);
   LatestBatch& latest_batch_like(const Lane& lane);
@@ -211,7 +212,8 @@ class RequestBatcher {
   BatchTarget& target_;
   base::Callback<void(call::ClientId)> on_client_idle_ = [](call::ClientId /*id*/) {};
   base::Callback<void(call::ClientId)> on_progress_ = [](call::ClientId /*id*/) {};
-  SteppedCharge charge_;
+  base::SteppedCharge charge_;
+  std::size_t recent_read_bytes_ = 0;  // Like Client::read_bytes, over all clients.
   ClientTable<Client> clients_;
   base::ObjectPool<Lane> lanes_;
   std::vector<Lane*> ready_;     // They have requests, and no run in flight.

@@ -240,7 +240,7 @@ void append_items(const StatsSources& sources, std::string& out) {
   }
   add("mem_requested", stats.bytes);
   add("evicted", stats.evictions);
-  add("evicted_nonzero", 0);
+  add("evicted_nonzero", stats.evicted_expiring);
   add("evicted_time", 0);
   add("outofmemory",
       sources.registry.store_totals()[static_cast<std::size_t>(local::StoreCount::NoMemory)]);

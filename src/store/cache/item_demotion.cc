@@ -84,11 +84,12 @@ std::size_t ItemSpace::bytes_to_demote() const noexcept {
   const std::size_t headroom = headroom_frames();
   const std::size_t target = frames_reserved() + demand_frames_ + headroom;
   const std::size_t used = frames_used();
-  if (used + target <= frames_max_ + headroom / 4 || !has_movable_share(kDemotionStartDivisor)) {
+  const std::size_t allowed = frames_allowed();
+  if (used + target <= allowed + headroom / 4 || !has_movable_share(kDemotionStartDivisor)) {
     return 0;
   }
   return std::min(
-      (used + target - frames_max_) * kFrameBytes,
+      (used + target - allowed) * kFrameBytes,
       queue(QueueName::Movable).live_bytes - frames_max_ * kFrameBytes / kDemotionStopDivisor);
 }
 
@@ -107,7 +108,7 @@ bool ItemSpace::should_wait(std::uint64_t value_bytes) noexcept {
   const std::size_t frames =
       std::min<std::uint64_t>(2 * (value_bytes / kFrameBytes + 1), frames_max_ / 3);
   demand_frames_ = std::max(demand_frames_, frames);
-  return frames_used() + frames + spare_frames() > frames_max_ && can_expect_demotion();
+  return frames_used() + frames + spare_frames() > frames_allowed() && can_expect_demotion();
 }
 
 bool ItemSpace::compact_before_demotion(base::Instant now) noexcept {

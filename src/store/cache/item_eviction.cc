@@ -18,7 +18,8 @@ constexpr std::size_t kFramesPerReserved = 64;
 constexpr std::size_t kMovablePercent = 25;
 /// As in memcached, an item counts as active after this many uses.
 constexpr unsigned kUsesOfActive = 2;
-/// After this many records, a search for memory evicts whatever it meets.
+/// After each so many records, a search for memory demands one more use of the items that it
+/// spares. The count of uses ends at 3, so the fourth part of a search evicts whatever it meets.
 constexpr std::size_t kWalkMax = 4096;
 /// A segment is not worth compacting if more than this many eighths of it are live.
 constexpr std::size_t kCompactEighthsMax = 5;
@@ -39,7 +40,8 @@ std::size_t ItemSpace::frames_reserved() const noexcept {
 }
 
 std::size_t ItemSpace::frames_available() const noexcept {
-  return free_count_ + (frames_max_ > frames_held_ ? frames_max_ - frames_held_ : 0);
+  const std::size_t allowed = frames_allowed();
+  return free_count_ + (allowed > frames_held_ ? allowed - frames_held_ : 0);
 }
 
 void* ItemSpace::try_acquire_frame(Purpose purpose) noexcept {
@@ -121,7 +123,7 @@ bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noe
     from.walked_bytes += record.total_bytes();
     ++walk.records;
     if (!record.has(kDead)) {
-      judge(record, walk.records > kWalkMax, now);
+      judge(record, 1 + walk.records / kWalkMax, now);
       return true;
     }
   }
@@ -132,7 +134,7 @@ bool ItemSpace::walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noe
   return true;
 }
 
-void ItemSpace::judge(Record& record, bool is_forced, base::Instant now) noexcept {
+void ItemSpace::judge(Record& record, std::size_t uses_min, base::Instant now) noexcept {
   const Key key(record.key());
   const Slot slot = index_.find_record(key, record);
   if (remove_if_gone(key, slot, now)) {
@@ -142,8 +144,7 @@ void ItemSpace::judge(Record& record, bool is_forced, base::Instant now) noexcep
   const unsigned uses = slot.uses();
   const QueueName name = Segment::of(record).queue;
   const bool is_new = name == QueueName::Small;
-  if (uses > 0 && !is_forced &&
-      relocate(slot, is_new ? QueueName::Main : name, is_new ? 0 : uses - 1)) {
+  if (uses >= uses_min && relocate(slot, is_new ? QueueName::Main : name, is_new ? 0 : uses - 1)) {
     ++(is_new ? counts_.moves_to_main : counts_.moves_within_main);
     return;
   }
@@ -153,6 +154,7 @@ void ItemSpace::judge(Record& record, bool is_forced, base::Instant now) noexcep
     balance_.on_evicted(key, name, bytes / memory_bytes_, index_.size());
   }
   ++counts_.evictions;
+  counts_.evicted_expiring += record.exptime() != base::kNever ? 1 : 0;
   counts_.evicted_unfetched += record.has(kFetched) ? 0 : 1;
   counts_.evicted_active += uses >= kUsesOfActive ? 1 : 0;
   if (observer_ != nullptr && observer_->wants()) [[unlikely]] {
@@ -287,7 +289,7 @@ void ItemSpace::crawl_segment(Segment& segment, base::Instant now) noexcept {
 void ItemSpace::shrink(base::Instant now) noexcept {
   Walk walk;
   std::size_t returned = 0;
-  while (frames_held_ > frames_max_ && returned < kShrinkFramesMax) {
+  while (frames_held_ > frames_allowed() && returned < kShrinkFramesMax) {
     // Keep the spare frames, or the stubs of values that move to flash would evict items.
     if (can_expect_demotion() && free_count_ <= spare_frames()) {
       free_low_ = free_count_;

@@ -8,8 +8,9 @@
 
 namespace kvferry::store {
 
-ItemSpace::ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting)
+ItemSpace::ItemSpace(FramePool& frames, Transit& transit, std::size_t frames_max, bool is_evicting)
     : frames_(frames),
+      transit_(transit),
       is_evicting_(is_evicting),
       index_(segments_),
       balance_(frames_max * kFrameBytes) {
@@ -162,7 +163,10 @@ Slot ItemSpace::reshape(const Key& key, Slot slot, const RecordShape& shape,
 
 void ItemSpace::release_chain(Piece* first) noexcept {
   if (first != nullptr && first->readers > 0) {
-    first->is_orphan = 1;
+    for (const Piece* piece = first; piece != nullptr; piece = next_piece(*piece)) {
+      ++first->orphans;
+    }
+    transit_.add(first->orphans);
     return;
   }
   while (first != nullptr) {
@@ -175,7 +179,8 @@ void ItemSpace::release_chain(Piece* first) noexcept {
 }
 
 void ItemSpace::drop_reader(Piece* first) noexcept {
-  if (--first->readers == 0 && first->is_orphan != 0) {
+  if (--first->readers == 0 && first->orphans != 0) {
+    transit_.remove(first->orphans);
     release_chain(first);
   }
 }

@@ -10,10 +10,11 @@
 // evicted.
 //
 // Limits: all frames (records, pieces, index) and the ghost count against frames_max. After
-// kWalkMax records a walk evicts whatever it meets, which bounds the work per call.
+// each kWalkMax records a walk demands one more use of a survivor, which bounds the work per call.
 // Threads: the caller holds the shard's lock.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -28,6 +29,7 @@
 #include "store/cache/segment.h"
 #include "store/cache/segment_table.h"
 #include "store/cache/store_stats.h"
+#include "store/cache/transit.h"
 #include "store/flash/entry.h"
 
 namespace kvferry::flash {
@@ -38,8 +40,9 @@ namespace kvferry::store {
 
 class ItemSpace {
  public:
-  /// `frames` must outlive the space. Without `is_evicting`, a full space refuses new items.
-  ItemSpace(FramePool& frames, std::size_t frames_max, bool is_evicting);
+  /// `frames` and `transit` must outlive the space. Without `is_evicting`, a full space refuses new
+  /// items.
+  ItemSpace(FramePool& frames, Transit& transit, std::size_t frames_max, bool is_evicting);
   ItemSpace(const ItemSpace&) = delete;
   ItemSpace& operator=(const ItemSpace&) = delete;
   ~ItemSpace();
@@ -112,6 +115,11 @@ class ItemSpace {
 
   /// Returns null if there is no memory.
   Piece* acquire_piece(base::Instant now) noexcept;
+  /// Returns whether `pieces` in transit may become an item. A space that evicts makes room later.
+  bool may_keep(std::size_t pieces) const noexcept {
+    return is_evicting_ || transit_.excess_frames() == 0 ||
+           frames_used() <= frames_max_ + transit_.excess_frames(pieces);
+  }
   void release_chain(Piece* first) noexcept;
   /// Removes one reader from the chain, and frees the chain if it has neither readers nor an item.
   void drop_reader(Piece* first) noexcept;
@@ -131,7 +139,7 @@ class ItemSpace {
   void set_flash(flash::Log& log, std::uint64_t value_bytes_min) noexcept;
   /// See Store::should_wait().
   bool should_wait(std::uint64_t value_bytes) noexcept;
-  bool is_overdrawn() const noexcept { return frames_used() > frames_max_; }
+  bool is_overdrawn() const noexcept { return frames_used() > frames_allowed(); }
   /// Compacts one segment if memory is short. Returns whether it did.
   bool compact_before_demotion(base::Instant now) noexcept;
   /// Starts a search at the oldest movable value. Only one search may run at a time.
@@ -185,6 +193,9 @@ class ItemSpace {
   }
   /// This includes the frames above the limit.
   std::size_t frames_used() const noexcept { return frames_held_ - free_count_; }
+  std::size_t frames_allowed() const noexcept {
+    return std::min(frames_max_ + transit_.excess_frames(), kSegmentsMax);
+  }
   std::size_t frames_reserved() const noexcept;
   std::size_t frames_available() const noexcept;
   void* try_acquire_frame(Purpose purpose) noexcept;
@@ -226,7 +237,7 @@ class ItemSpace {
   // Eviction, compaction and expiry.
   SegmentQueue* queue_to_evict() noexcept;
   bool walk_next(SegmentQueue& from, Walk& walk, base::Instant now) noexcept;
-  void judge(Record& record, bool is_forced, base::Instant now) noexcept;
+  void judge(Record& record, std::size_t uses_min, base::Instant now) noexcept;
   bool compact(base::Instant now) noexcept;
   bool compact_segment(Segment& segment, base::Instant now) noexcept;
   void pack_pieces(Record& record) noexcept;
@@ -236,6 +247,7 @@ class ItemSpace {
   void restart_generations() noexcept;
 
   FramePool& frames_;
+  Transit& transit_;
   std::size_t frames_max_ = 0;
   double memory_bytes_ = 0;  // The same limit, for computing shares.
   std::size_t frames_held_ = 0;

@@ -46,7 +46,10 @@ bool PendingValue::append(std::string_view bytes, base::Instant now) {
 bool PendingValue::add_piece(base::Instant now) {
   if (spare_ == nullptr) {
     const auto count = static_cast<std::size_t>(std::min<std::uint64_t>(kBatch, pieces_missing_));
-    spare_ = shard_->acquire_pieces(count, now);
+    shard_->transit().add(count);
+    pieces_asked_ += count;
+    spare_ =
+        shard_->transit().has_room(value_bytes_) ? shard_->acquire_pieces(count, now) : nullptr;
     if (spare_ == nullptr) {
       return false;
     }
@@ -80,6 +83,9 @@ void PendingValue::drop() noexcept {
       shard_->release_pieces(chain);
     }
   }
+  if (pieces_asked_ != 0) {
+    shard_->transit().remove(std::exchange(pieces_asked_, 0));
+  }
   shard_ = nullptr;
   first_ = last_ = before_last_ = spare_ = nullptr;
   last_bytes_ = 0;
@@ -96,6 +102,7 @@ void PendingValue::swap(PendingValue& other) noexcept {
   std::swap(value_bytes_, other.value_bytes_);
   std::swap(filled_bytes_, other.filled_bytes_);
   std::swap(pieces_missing_, other.pieces_missing_);
+  std::swap(pieces_asked_, other.pieces_asked_);
 }
 
 }  // namespace kvferry::store

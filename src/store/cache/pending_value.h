@@ -70,6 +70,7 @@ class PendingValue {
   std::uint64_t value_bytes_ = 0;
   std::uint64_t filled_bytes_ = 0;
   std::uint64_t pieces_missing_ = 0;
+  std::size_t pieces_asked_ = 0;  // They count in the shard's Transit.
 };
 
 }  // namespace kvferry::store

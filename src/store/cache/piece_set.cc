@@ -30,7 +30,7 @@ Piece* PieceSet::try_acquire() noexcept {
   --free_count_;
   piece->next = nullptr;
   piece->readers = 0;
-  piece->is_orphan = 0;
+  piece->orphans = 0;
   return piece;
 }
 

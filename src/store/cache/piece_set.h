@@ -27,8 +27,8 @@ inline constexpr std::size_t kPieceBytes = kPieceTotalBytes - 16;
 
 struct Piece {
   Piece* next;
-  std::uint32_t readers;    // In the first piece only: the number of pins.
-  std::uint32_t is_orphan;  // In the first piece only: its item is gone.
+  std::uint32_t readers;  // In the first piece only: the number of pins.
+  std::uint32_t orphans;  // In the first piece only: the chain's length, once its item is gone.
   char bytes[kPieceBytes];
 
   std::string_view view() const noexcept { return {bytes, kPieceBytes}; }

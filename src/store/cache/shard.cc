@@ -14,7 +14,8 @@ bool needs_recache(const ItemView& view, const ReadOptions& options) {
 }  // namespace
 
 Shard::Shard(FramePool& frames, const ShardOptions& options)
-    : space_(frames, options.frames_max, options.is_evicting),
+    : transit_(options.budget, options.transit_share_bytes),
+      space_(frames, transit_, options.frames_max, options.is_evicting),
       cas_next_(options.cas_first),
       cas_step_(options.cas_step) {}
 

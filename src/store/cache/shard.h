@@ -26,6 +26,8 @@ struct ShardOptions {
   bool is_evicting = true;
   std::uint64_t cas_first = 1;  // The first CAS value. Later ones follow in steps of cas_step.
   std::uint64_t cas_step = 1;
+  base::MemoryBudget* budget = nullptr;  // These two are for the Transit.
+  std::size_t transit_share_bytes = 0;
 };
 
 class alignas(64) Shard {
@@ -72,6 +74,7 @@ class alignas(64) Shard {
                                          const JoinBase& base, PendingValue& joined,
                                          base::Instant now);
 
+  Transit& transit() noexcept { return transit_; }
   /// Returns a chain of up to `count` pieces, or null if there is no memory.
   Piece* acquire_pieces(std::size_t count, base::Instant now);
   void release_pieces(Piece* first);
@@ -185,6 +188,7 @@ class alignas(64) Shard {
                                Piece* pieces, base::Instant now) KVF_REQUIRES(lock_);
 
   ShardLock lock_;
+  Transit transit_;
   ItemSpace space_ KVF_GUARDED_BY(lock_);
   base::Instant flush_at_ KVF_GUARDED_BY(lock_) = base::kNever;
   std::uint64_t cas_next_ KVF_GUARDED_BY(lock_);

@@ -70,6 +70,9 @@ Slot Shard::put(const Key& key, Slot slot, const NewRecord& item, base::Instant 
     }
   }
 
+  if (item.pieces != nullptr && !space_.may_keep(item.value_bytes / kPieceBytes)) {
+    return {};
+  }
   const QueueName name = space_.queue_for(key, slot, item.value_bytes);
   if (!space_.has_room(name, bytes)) {
     if (!space_.make_room(name, bytes, now)) {

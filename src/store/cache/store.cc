@@ -77,6 +77,7 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   movable_bytes += other.movable_bytes;
   total_items += other.total_items;
   evictions += other.evictions;
+  evicted_expiring += other.evicted_expiring;
   evicted_unfetched += other.evicted_unfetched;
   evicted_active += other.evicted_active;
   reclaimed += other.reclaimed;
@@ -99,10 +100,17 @@ Store::Store(const StoreConfig& config)
       limit_bytes_(config_.limit_bytes) {
   shards_.reserve(shard_count_);
   for (std::size_t i = 0; i < shard_count_; ++i) {
-    const ShardOptions options{.frames_max = frames_of_shard(config_.limit_bytes, i),
-                               .is_evicting = config_.is_evicting,
-                               .cas_first = config_.has_cas ? i + 1 : 0,
-                               .cas_step = config_.has_cas ? shard_count_ : 0};
+    const std::size_t frames = frames_of_shard(config_.limit_bytes, i);
+    const ShardOptions options{
+        .frames_max = frames,
+        .is_evicting = config_.is_evicting,
+        .cas_first = config_.has_cas ? i + 1 : 0,
+        .cas_step = config_.has_cas ? shard_count_ : 0,
+        .budget = config_.budget,
+        // The share holds at least one of the largest values.
+        .transit_share_bytes =
+            std::clamp(config_.item_bytes_max, frames * kFrameBytes / kLargestItemsPerShard,
+                       frames * kFrameBytes / 2)};
     shards_.push_back(std::make_unique<Shard>(frames_, options));
     shards_.back()->set_observer(config_.observer);
   }

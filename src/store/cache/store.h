@@ -24,6 +24,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/memory_budget.h"
 #include "store/cache/frame_pool.h"
 #include "store/cache/item_copy.h"
 #include "store/cache/key.h"
@@ -57,6 +58,7 @@ struct StoreConfig {
   std::size_t shard_count = 0;                        // A power of two; 0: chosen from the limits.
   EvictionObserver* observer = nullptr;               // Outlives the store.
   flash::Log* flash = nullptr;                        // Outlives the store; several may share it.
+  base::MemoryBudget* budget = nullptr;               // Outlives the store; see transit.h.
 };
 
 /// The cursor of walk().

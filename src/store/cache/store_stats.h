@@ -32,6 +32,7 @@ struct StoreStats {
   // Counts since the start or the last reset.
   std::uint64_t total_items = 0;
   std::uint64_t evictions = 0;          // Live items that were removed to free memory.
+  std::uint64_t evicted_expiring = 0;   // Those of them that had an expiry time.
   std::uint64_t evicted_unfetched = 0;  // Those of them that were never read.
   std::uint64_t evicted_active = 0;     // Those of them that were in active use.
   std::uint64_t reclaimed = 0;          // Dead items whose space eviction used again.

@@ -239,7 +239,12 @@ class DurableTarget::Core final : private call::BodySink {
     std::string& request = upload.exchange.request;
     upload.body_bytes += bytes.size();
     const bool is_too_large = upload.body_bytes > database()->item_bytes_max() + kHeadBytesMax;
-    if (!is_too_large) {
+    if (!upload.lacks_room && context_.budget->must_drop_input(upload.held_bytes)) {
+      upload.lacks_room = true;
+      context_.budget->release(std::exchange(upload.held_bytes, 0));
+      std::string().swap(request);
+    }
+    if (!is_too_large && !upload.lacks_room) {
       request.append(bytes);
       upload.held_bytes += bytes.size();
       context_.budget->charge(bytes.size());
@@ -248,6 +253,9 @@ class DurableTarget::Core final : private call::BodySink {
       Upload ended = end_upload(call);
       if (is_too_large) {
         refuse_as_too_large(ended.exchange, ended.body_bytes - memcache::kValueEndBytes);
+      } else if (ended.lacks_room) {
+        refuse_exchange(ended.exchange, "OVERLOAD kvferry: memory limit reached",
+                        "SERVER_ERROR out of memory\r\n", call::FailureKind::Overload);
       } else {
         submit(std::move(ended.exchange));
       }
@@ -265,6 +273,7 @@ class DurableTarget::Core final : private call::BodySink {
     Exchange exchange{};
     std::size_t held_bytes = 0;
     std::uint64_t body_bytes = 0;  // All that has arrived, held or not.
+    bool lacks_room = false;       // The rest is discarded.
   };
   /// A streamed request may have this much besides its value.
   static constexpr std::size_t kHeadBytesMax = std::size_t{64} << 10;

@@ -152,7 +152,8 @@ def test_a_sentinel_is_followed_by_its_name(site, kvferry, redis_wire, event):
     else:
         site.dns.stop()
     sentinel.kill()
-    site.sentinel(SECOND if event == "swap" else FIRST, "sentinel monitor main 127.0.0.5 %d 1" % PORT, "sentinel config-epoch main 5")
+    site.sentinel(SECOND if event == "swap" else FIRST, "sentinel monitor main 127.0.0.5 %d 1" % PORT,
+                  "sentinel config-epoch main 5")
     if event == "swap":
         start_sentinel(FIRST, "127.0.0.4")
     wait_primary("127.0.0.5")

@@ -112,8 +112,8 @@ std::size_t RespClient::await_rest(std::string_view bytes) {
   if (intake_ == Intake::Whole && bytes.size() > options().gather_bytes_max) [[unlikely]] {
     return skip_request(request_size_refusal(bytes.size(), options()), bytes);
   }
-  if (intake_ == Intake::Whole && bytes.size() >= call::kApartBytesMin &&
-      worker().budget.is_exhausted()) [[unlikely]] {
+  if (intake_ == Intake::Whole && bytes.size() > call::kStreamBytesMin &&
+      worker().budget.must_drop_input(bytes.size())) [[unlikely]] {
     stats().memory_refusals.add(1);
     return skip_request(kMemoryError, bytes);
   }

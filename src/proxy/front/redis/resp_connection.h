@@ -74,7 +74,7 @@ class RespConnection : public call::ReplySink {
   /// Counts a request that is about to be forwarded. If the memory limit is reached, this rejects
   /// the request and returns false.
   bool can_afford(const redis::Command& command) {
-    if (worker().budget.is_exhausted()) [[unlikely]] {
+    if (worker().budget.is_exhausted_for(session_.replies_.size())) [[unlikely]] {
       stats().memory_refusals.add(1);
       reject(command, kMemoryError);
       return false;

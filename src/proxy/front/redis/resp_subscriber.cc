@@ -27,6 +27,13 @@ constexpr std::array<std::string_view, call::kChannelKinds> kLeft = {"unsubscrib
 
 constexpr std::string_view kNotificationPrefix = "__key";
 
+/// Returns the memory of a subscription to a channel that no other client has.
+std::size_t subscription_bytes(std::string_view name) {
+  constexpr std::size_t kEntryBytes = 512;
+  constexpr std::size_t kNameCopies = 3;  // The worker, the shared counts and the server's feed.
+  return kEntryBytes + kNameCopies * name.size();
+}
+
 /// Returns the prefix that all channels matched by `name` share.
 std::string_view beginning_of(ChannelKind kind, std::string_view name) {
   return kind == ChannelKind::Pattern ? name.substr(0, name.find_first_of("*?[\\")) : name;
@@ -162,7 +169,10 @@ class RespSubscriber::NotificationEar final : public call::Subscriber {
 };
 
 RespSubscriber::RespSubscriber(Session& session, RespClient& client)
-    : session_(session), client_(client), version_(client.version()) {}
+    : session_(session),
+      client_(client),
+      charge_(client.worker().budget),
+      version_(client.version()) {}
 
 RespSubscriber::~RespSubscriber() {
   client_.card().note_subscriptions({});
@@ -174,6 +184,23 @@ void RespSubscriber::publish_counts() const {
     counts[static_cast<std::size_t>(kind)] = static_cast<std::uint32_t>(count(kind));
   }
   client_.card().note_subscriptions(counts);
+}
+
+bool RespSubscriber::has_room_for(Names names) const {
+  std::size_t bytes = 0;
+  for (const std::string_view name : names) {
+    bytes += subscription_bytes(name);
+  }
+  return !client_.worker().budget.is_exhausted() && charge_.may_add(bytes);
+}
+
+void RespSubscriber::recharge(std::string_view name) {
+  const std::size_t now = told_count(ChannelKind::Channel) + count(ChannelKind::Shard);
+  if (const std::size_t before = std::exchange(charged_count_, now); now > before) {
+    charge_.add(subscription_bytes(name));
+  } else if (now < before) {
+    charge_.remove(subscription_bytes(name));
+  }
 }
 
 void RespSubscriber::set_version(resp::Version version) noexcept {
@@ -268,6 +295,7 @@ void RespSubscriber::ask_next() {
 }
 
 void RespSubscriber::on_joined(const call::Channel& channel) {
+  recharge(channel.name);
   ReplyWriter writer(version_, joined_);
   writer.push(3);
   writer.bulk(kJoined[static_cast<std::size_t>(channel.kind)]);
@@ -306,6 +334,7 @@ void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& tex
     for (const auto& ear : ears_) {
       ear->leave(kind, name);
     }
+    recharge(name);
     write_left(kind, &name, writer);
   }
   if (count(ChannelKind::Pattern) == 0) {

@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/memory_budget.h"
 #include "core/call/subscriptions.h"
 #include "core/protocol/resp/reply_writer.h"
 
@@ -44,6 +45,8 @@ class RespSubscriber final {
   /// Subscribes to `names` at the hubs of `target`. Returns false, and does nothing, if a name has
   /// no hub.
   bool subscribe(call::ChannelKind kind, Names names, call::Target& target);
+  /// Returns whether the memory limit leaves room for subscriptions to `names`.
+  bool has_room_for(Names names) const;
   /// Unsubscribes from `names`, or from all of `kind` if it is empty, and appends the
   /// confirmations.
   void unsubscribe(call::ChannelKind kind, Names names, std::string& text);
@@ -68,6 +71,8 @@ class RespSubscriber final {
   /// Returns the count in a confirmation. Shard channels are counted separately.
   std::size_t told_count(call::ChannelKind kind) const;
   void publish_counts() const;
+  /// Charges for `name` if the client has just gained it, and releases it if it has just left it.
+  void recharge(std::string_view name);
   void write_left(call::ChannelKind kind, const std::string_view* name,
                   resp::ReplyWriter& writer) const;
   Ear& ear_at(call::SubscriptionHub& hub);
@@ -81,6 +86,8 @@ class RespSubscriber final {
   RespClient& client_;
   std::vector<std::unique_ptr<Ear>> ears_;
   std::unique_ptr<NotificationEar> notification_ear_;
+  base::SteppedCharge charge_;
+  std::size_t charged_count_ = 0;  // The subscriptions that `charge_` covers.
   resp::Version version_;
   bool is_waiting_ = false;   // A hub has yet to confirm.
   call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.

@@ -61,15 +61,13 @@ void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter
     put_off();
     return;
   }
-  if (worker().budget.is_exhausted()) {
-    stats().memory_refusals.add(1);
-    reply.error(kMemoryError);
-    return;
-  }
   if (!is_subscribed()) {
     subscriber_ = std::make_unique<RespSubscriber>(session_, *this);
   }
-  if (!subscriber_->subscribe(kind_of(command), args.subspan(1), target())) {
+  if (!subscriber_->has_room_for(args.subspan(1))) {
+    stats().memory_refusals.add(1);
+    reply.error(kMemoryError);
+  } else if (!subscriber_->subscribe(kind_of(command), args.subspan(1), target())) {
     reply.error("ERR kvferry: this listener does not support subscriptions to this channel");
   }
 }

@@ -25,6 +25,16 @@ constexpr std::string_view kRulesChanged =
     "transaction was accumulated and the EXEC call. This command is no longer allowed for the "
     "following reason: no permission to execute the command or subcommand";
 
+constexpr std::string_view kNoRoomForTransaction =
+    "OVERLOAD kvferry: the transaction does not fit in memory_limit now; send smaller ones, or "
+    "raise the limit";
+/// A larger queue gets its own mapping, of which only the used pages count. Growing it step by step
+/// would leave as much again behind on the heap.
+constexpr std::size_t kSmallQueueBytesMax = std::size_t{512} << 10;
+constexpr std::size_t kLargeQueueBytes = std::size_t{64} << 20;
+/// A store keeps this much for each watched key, and up to two copies of its name.
+constexpr std::size_t kWatchBytes = 256;
+
 /// Returns an error reply without its type byte and its line end.
 std::string_view text_of(std::string_view line) {
   constexpr std::size_t kFrameBytes = 3;
@@ -36,6 +46,8 @@ std::string_view text_of(std::string_view line) {
 RespTransaction::RespTransaction(RespConnection& connection, redis::KeyPlaces& keys)
     : connection_(connection),
       keys_(keys),
+      queue_charge_(connection.worker().budget),
+      watch_charge_(connection.worker().budget),
       idle_timer_(net::Timer::Callback::to<&RespTransaction::on_idle>(this)) {}
 
 redis::Block RespTransaction::block() const {
@@ -89,11 +101,8 @@ bool RespTransaction::queue(const Request& request) {
   if (is_for_backend && !begin_on_backend(request)) {
     return false;
   }
-  if (!add(request, is_for_backend)) {
-    connection_.reject(
-        request.command,
-        transaction_size_refusal(std::uint64_t{queue_.size} + 1,
-                                 queue_.size_bytes + request.bytes.size(), queue_.options));
+  if (const std::string refusal = add(request, is_for_backend); !refusal.empty()) {
+    connection_.reject(request.command, refusal);
     return false;
   }
   if (is_select) {
@@ -111,26 +120,42 @@ bool RespTransaction::queue(const Request& request) {
   return true;
 }
 
-/// Returns false if `request` would exceed the limits.
-bool RespTransaction::add(const Request& request, bool is_for_backend) {
+/// Returns the error if `request` would exceed a limit.
+std::string RespTransaction::add(const Request& request, bool is_for_backend) {
   if (queue_.phase == Phase::Dropped) {
-    return true;
+    return {};
   }
-  if (queue_.size >= queue_.options.commands_max ||
-      queue_.size_bytes + request.bytes.size() > queue_.options.bytes_max) {
-    return false;
+  const std::uint64_t size_bytes = queue_.size_bytes + request.bytes.size();
+  if (queue_.size >= queue_.options.commands_max || size_bytes > queue_.options.bytes_max) {
+    return transaction_size_refusal(std::uint64_t{queue_.size} + 1, size_bytes, queue_.options);
   }
-  restart_timer();
-  queue_.size_bytes += request.bytes.size();
-  connection_.card().note_queued(static_cast<std::int32_t>(++queue_.size));
-  if (!is_for_backend) {
+  // A failed transaction never runs, so its commands are only counted.
+  if (!is_for_backend && queue_.phase == Phase::Open) {
+    const std::size_t bytes = sizeof(redis::QueuedCommand) + request.bytes.size();
+    if (!queue_charge_.may_add(bytes)) {
+      connection_.stats().memory_refusals.add(1);
+      return std::string(kNoRoomForTransaction);
+    }
+    queue_charge_.add(bytes);
+    if (size_bytes > kSmallQueueBytesMax && queue_.bytes.capacity() < kLargeQueueBytes) {
+      queue_.bytes.reserve(kLargeQueueBytes);
+    }
     queue_.commands.push_back({.command = &request.command,
                                .arg_count = request.arg_count,
                                .begin = queue_.bytes.size(),
                                .size_bytes = request.bytes.size()});
     queue_.bytes.append(request.bytes);
   }
-  return true;
+  restart_timer();
+  queue_.size_bytes = size_bytes;
+  connection_.card().note_queued(static_cast<std::int32_t>(++queue_.size));
+  return {};
+}
+
+void RespTransaction::drop_commands() {
+  std::vector<redis::QueuedCommand>().swap(queue_.commands);
+  std::string().swap(queue_.bytes);
+  queue_charge_.set(0);
 }
 
 /// The backend must accept MULTI before it receives `request`, which it would otherwise run at
@@ -234,6 +259,7 @@ void RespTransaction::watch(const Request& request) {
   const redis::Command& command = request.command;
   const TransactionOptions& options = connection_.options().transactions;
   call::BlockPlace place = pin_.place;
+  const std::size_t bytes = 2 * request.bytes.size() + request.args.size() * kWatchBytes;
   if (options.mode == TransactionMode::Off) {
     connection_.reject(command, command_refusal(command, connection_.options()));
   } else if (is_open()) {
@@ -245,6 +271,9 @@ void RespTransaction::watch(const Request& request) {
   } else if (pin_.watched_bytes + request.bytes.size() > options.bytes_max) {
     connection_.reject(
         command, transaction_size_refusal(0, pin_.watched_bytes + request.bytes.size(), options));
+  } else if (!watch_charge_.may_add(bytes)) {
+    connection_.stats().memory_refusals.add(1);
+    connection_.reject(command, kNoRoomForTransaction);
   } else if (pin_.held == nullptr && connection_.has_outstanding()) {
     connection_.put_off();  // The client's earlier writes must not count as changes.
   } else {
@@ -253,6 +282,7 @@ void RespTransaction::watch(const Request& request) {
     if (acquire_pin(call, request)) {
       pin_.place = place;
       pin_.watched_bytes += request.bytes.size();
+      watch_charge_.add(bytes);
       restart_timer();
       pin_.held->send(call, request);
     }
@@ -303,6 +333,7 @@ bool RespTransaction::select(RespConnection::Args args, std::uint32_t database) 
 void RespTransaction::fail() {
   if (queue_.phase == Phase::Open) {
     queue_.phase = Phase::Failed;
+    drop_commands();
   }
 }
 
@@ -323,6 +354,7 @@ void RespTransaction::abandon_pin() {
   if (pin_.held != nullptr) {
     pin_.held.reset();
     pin_.is_abandoned = true;
+    watch_charge_.set(0);
   }
 }
 
@@ -374,6 +406,7 @@ bool RespTransaction::acquire_pin(Call& call, const Request& request) {
 
 void RespTransaction::forget_pin() {
   pin_ = {};
+  watch_charge_.set(0);
   if (!is_open()) {
     idle_timer_.cancel();
   }
@@ -399,6 +432,7 @@ bool RespTransaction::has_keys(const Request& request) {
 RespTransaction::Queue RespTransaction::close_queue() {
   idle_timer_.cancel();
   connection_.card().note_queued(-1);
+  queue_charge_.set(0);
   return std::exchange(queue_, {});
 }
 
@@ -412,6 +446,7 @@ void RespTransaction::restart_timer() {
 /// An idle client must not keep memory, or a backend connection that other clients need.
 void RespTransaction::on_idle() {
   if (is_open()) {
+    drop_commands();
     const Queue dropped = std::exchange(queue_, {});
     queue_.phase = Phase::Dropped;
     queue_.place = dropped.place;

@@ -25,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/memory_budget.h"
 #include "core/call/target.h"
 #include "core/net/timer.h"
 #include "core/protocol/redis_commands/key_places.h"
@@ -121,7 +122,8 @@ class RespTransaction {
   void send_on_pin(call::Call& call, RespConnection::Args args);
   bool has_keys(const redis::Request& request);
   bool begin_on_backend(const redis::Request& request);
-  bool add(const redis::Request& request, bool is_for_backend);
+  std::string add(const redis::Request& request, bool is_for_backend);
+  void drop_commands();
   Queue close_queue();
   void restart_timer();
   void on_idle();
@@ -130,6 +132,8 @@ class RespTransaction {
   redis::KeyPlaces& keys_;
   Queue queue_;
   Pin pin_;
+  base::SteppedCharge queue_charge_;
+  base::SteppedCharge watch_charge_;
   std::unique_ptr<Monitored> monitored_;
   net::Timer idle_timer_;                   // For the open transaction, or else for WATCH.
   std::optional<std::uint32_t> selecting_;  // Takes effect if the outstanding call succeeds.

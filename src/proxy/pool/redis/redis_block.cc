@@ -58,7 +58,15 @@ void RedisBlock::start(const PoolContext& context, backend::Backend& lane, Call&
     lane.refuse(parent, why);
     return;
   }
+  const bool is_large = block.bytes.size() >= call::kApartBytesMin;
+  if (is_large && !link->has_queue_room()) {
+    lane.refuse(parent, link->explain(call::FailureKind::Overload));
+    return;
+  }
   start(context, Road{.lane = lane, .link = *link}, parent, block);
+  if (is_large) {
+    link->exempt(block.bytes.size());
+  }
 }
 
 void RedisBlock::start(const PoolContext& context, const Road& road, Call& parent,

@@ -107,7 +107,7 @@ call::Flow ChunkTransfer::on_reply(call::Call& call, const call::ReplyPart& part
 void ChunkTransfer::take(std::uint32_t number, const request::RouteReply& reply) {
   if (!reply.is_ok()) {
     const bool has_line = reply.type() == request::AnswerType::Error;
-    result_.error = has_line ? reply.bytes() : kBackendFailureLine;
+    result_.error = has_line ? reply.bytes() : failure_line_of(reply.failure());
     result_.failure = has_line || reply.failure()
                           ? reply.failure()
                           : call::outcome_unknown(call::FailureKind::BadReply);

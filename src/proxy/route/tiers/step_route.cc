@@ -138,7 +138,8 @@ void StepRun::answer_like(const request::RouteReply& source) {
     answer(source.bytes(), source.wire_code(), source.failure());
   } else {
     answer(
-        request_.is_redis() ? kNoAnswerLine : kBackendFailureLine, memcache::ReplyCode::ServerError,
+        request_.is_redis() ? kNoAnswerLine : failure_line_of(source.failure()),
+        memcache::ReplyCode::ServerError,
         source.failure() ? source.failure() : call::outcome_unknown(call::FailureKind::BadReply));
   }
 }

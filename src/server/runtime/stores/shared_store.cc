@@ -50,7 +50,8 @@ SharedStore::SharedStore(const Setup& setup, std::unique_ptr<flash::Log> flash)
                                 .is_evicting = options_.is_evicting,
                                 .has_cas = options_.has_cas,
                                 .observer = &eviction_report_,
-                                .flash = flash_.get()}),
+                                .flash = flash_.get(),
+                                .budget = &setup.budget}),
       near_stores_(items_.config().item_bytes_max, flash_.get()),
       exchange_(setup.workers, setup.budget),
       scripts_{.cache = redis::ScriptCache(), .log = &log_, .budget = &setup.budget} {}

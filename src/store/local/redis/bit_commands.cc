@@ -68,8 +68,8 @@ std::string_view read_bit_range(std::span<const std::string_view> words, AskedRa
   return {};
 }
 
-BitRange bits_within(const AskedRange& asked, std::string_view value) {
-  const std::int64_t units = std::ssize(value) * kBitsPerByte / asked.unit_bits;
+BitRange bits_within(const AskedRange& asked, std::int64_t value_bytes) {
+  const std::int64_t units = value_bytes * kBitsPerByte / asked.unit_bits;
   const auto from_start = [units](std::int64_t position) {
     return position < 0 ? std::max(position, -units) + units : position;
   };
@@ -78,23 +78,23 @@ BitRange bits_within(const AskedRange& asked, std::string_view value) {
   return {.first = first * asked.unit_bits, .last = (last + 1) * asked.unit_bits - 1};
 }
 
-std::int64_t count_set_bits(std::string_view value, const BitRange& range) {
-  if (range.first > range.last) {
-    return 0;
-  }
+/// Here and in the next function, `part` holds the bytes of `range`, which must not be empty.
+std::int64_t count_set_bits(std::string_view part, const BitRange& range) {
   std::int64_t count = 0;
   for (std::size_t index = byte_of_bit(range.first); index <= byte_of_bit(range.last); ++index) {
-    count += std::popcount(static_cast<unsigned char>(value[index]) & range.mask_at(index));
+    count += std::popcount(static_cast<unsigned char>(part[index - byte_of_bit(range.first)]) &
+                           range.mask_at(index));
   }
   return count;
 }
 
-/// Returns -1 if no bit in the range, which must not be empty, equals `wanted`.
-std::int64_t position_of_bit(std::string_view value, const BitRange& range, bool wanted) {
+/// Returns -1 if no bit in the range equals `wanted`.
+std::int64_t position_of_bit(std::string_view part, const BitRange& range, bool wanted) {
   const unsigned inversion = wanted ? 0U : 0xffU;
   for (std::size_t index = byte_of_bit(range.first); index <= byte_of_bit(range.last); ++index) {
     const auto found = static_cast<unsigned char>(
-        (static_cast<unsigned char>(value[index]) ^ inversion) & range.mask_at(index));
+        (static_cast<unsigned char>(part[index - byte_of_bit(range.first)]) ^ inversion) &
+        range.mask_at(index));
     if (found != 0) {
       return static_cast<std::int64_t>(index) * kBitsPerByte + std::countl_zero(found);
     }
@@ -149,18 +149,8 @@ void StoreCommands::get_bit(Request& request) {
     return;
   }
   store_.copy(store::Key(request.args[1]), request.now, copy_);
-  std::size_t index = byte_of_bit(offset);
-  if (!copy_.is_found || index >= copy_.value_bytes) {
-    request.reply.integer(0);
-    return;
-  }
-  // The pieces of a large value are skipped, not copied.
-  std::string_view part;
-  while (index >= part.size()) {
-    index -= part.size();
-    part = copy_.pieces.has_more() ? copy_.pieces.take() : copy_.rest_view();
-  }
-  request.reply.integer(is_bit_set(part[index], offset) ? 1 : 0);
+  load_value(copy_, byte_of_bit(offset), byte_of_bit(offset) + 1);
+  request.reply.integer(!value_.empty() && is_bit_set(value_.front(), offset) ? 1 : 0);
 }
 
 void StoreCommands::set_bit(Request& request) {
@@ -205,9 +195,13 @@ void StoreCommands::count_bits(Request& request) {
     return;
   }
   store_.copy(store::Key(request.args[1]), request.now, copy_);
-  load_value(copy_);
-  const bool is_backwards = asked.first < 0 && asked.last < asked.first;
-  request.reply.integer(is_backwards ? 0 : count_set_bits(value_, bits_within(asked, value_)));
+  const BitRange range = bits_within(asked, copied_size());
+  if (range.first > range.last || (asked.first < 0 && asked.last < asked.first)) {
+    request.reply.integer(0);
+    return;
+  }
+  load_value(copy_, byte_of_bit(range.first), byte_of_bit(range.last) + 1);
+  request.reply.integer(count_set_bits(value_, range));
 }
 
 void StoreCommands::find_bit(Request& request) {
@@ -230,12 +224,12 @@ void StoreCommands::find_bit(Request& request) {
     request.reply.integer(wanted == 0 ? 0 : -1);
     return;
   }
-  load_value(copy_);
-  const BitRange range = bits_within(asked, value_);
+  const BitRange range = bits_within(asked, copied_size());
   if (range.first > range.last) {
     request.reply.integer(-1);
     return;
   }
+  load_value(copy_, byte_of_bit(range.first), byte_of_bit(range.last) + 1);
   const std::int64_t position = position_of_bit(value_, range, wanted == 1);
   // A range without an explicit end includes the zeros that follow the value.
   const bool is_behind_value = position < 0 && wanted == 0 && words.size() < 2;

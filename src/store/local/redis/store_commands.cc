@@ -281,17 +281,21 @@ bool StoreCommands::replace_value(Request& request, std::string_view key, std::s
   return status == store::EditStatus::Done;
 }
 
-void StoreCommands::load_value(store::ItemCopy& copy) {
+void StoreCommands::load_value(store::ItemCopy& copy, std::size_t begin, std::size_t end) {
   value_.clear();
   if (!copy.is_found) {
     return;
   }
   KVF_CHECK(!copy.lacks_value());  // store/local/flash/flash_request.cc decides what is lent.
-  value_.reserve(static_cast<std::size_t>(copy.value_bytes));
-  while (copy.pieces.has_more()) {
-    value_.append(copy.pieces.take());
+  end = std::min<std::size_t>(end, copy.value_bytes);
+  value_.reserve(end - std::min(begin, end));
+  for (std::size_t at = 0; at < end;) {
+    const std::string_view part = copy.pieces.has_more() ? copy.pieces.take() : copy.rest_view();
+    if (at + part.size() > begin) {
+      value_.append(part.substr(0, end - at).substr(begin - std::min(begin, at)));
+    }
+    at += part.size();
   }
-  value_.append(copy.rest_view());
 }
 
 void StoreCommands::write_error(Request& request, ExpiryError error) {

@@ -147,8 +147,12 @@ class StoreCommands {
   store::EditStatus carry_out(Request& request, const store::Key& key, Edit edit,
                               const store::EditOptions& options);
   void delta(Request& request, std::int64_t delta);
-  /// Loads the whole value of `copy` into value_.
-  void load_value(store::ItemCopy& copy);
+  /// Loads the value of `copy` into value_, or its bytes from `begin` up to `end`.
+  void load_value(store::ItemCopy& copy, std::size_t begin = 0, std::size_t end = SIZE_MAX);
+  /// Returns the size of the value in copy_, which is 0 for a missing item.
+  std::int64_t copied_size() const {
+    return copy_.is_found ? static_cast<std::int64_t>(copy_.value_bytes) : 0;
+  }
   void count_read(bool is_hit);
   /// Writes `value` if the item `was_found`, and otherwise null.
   void write_found(Request& request, bool was_found, std::string_view value);

@@ -331,8 +331,7 @@ void StoreCommands::get_range(Request& request) {
     return;
   }
   store_.copy(Key(request.args[1]), request.now, copy_);
-  load_value(copy_);
-  const auto size = static_cast<std::int64_t>(value_.size());
+  const std::int64_t size = copied_size();
   const bool is_backwards = first < 0 && last < 0 && first > last;
   // Negative positions count from the end, and the range is clamped to the value.
   first = std::max<std::int64_t>(first < 0 ? std::max(first, -size) + size : first, 0);
@@ -342,8 +341,8 @@ void StoreCommands::get_range(Request& request) {
     request.reply.bulk({});
     return;
   }
-  request.reply.bulk(std::string_view(value_).substr(static_cast<std::size_t>(first),
-                                                     static_cast<std::size_t>(last - first + 1)));
+  load_value(copy_, static_cast<std::size_t>(first), static_cast<std::size_t>(last) + 1);
+  request.reply.bulk(value_);
 }
 
 void StoreCommands::set_range(Request& request) {
