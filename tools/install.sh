@@ -24,7 +24,7 @@ command -v redis-server >/dev/null 2>&1 || command -v valkey-server >/dev/null 2
 # Unit tests and benchmarks; ccache and mold make rebuilding quick.
 build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
 # What tools/package needs beyond that.
-packaging="dpkg-dev python3 ca-certificates libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
+packaging="dpkg-dev python3 ca-certificates redis-server libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
 # flake8 and mypy check Python, and luacheck checks Lua.
 lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy lua-check"

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Writes the OCI image archive for tools/package, without a container engine or root.
 
-The image's only layer holds the standalone program, and this machine's glibc and CA certificates.
+The image's only layer holds the standalone program, and this machine's Redis server, libraries and CA certificates.
 """
 
 import argparse
@@ -29,8 +29,9 @@ SETTINGS = {
     "ExposedPorts": {f"{port}/tcp": {} for port in (6379, 9115, 11211)},
     "Volumes": {"/" + DATA: {}},
 }
-FROM_THIS_MACHINE = ["/etc/ssl/certs/ca-certificates.crt", "/usr/share/doc/ca-certificates/copyright",
-                     "/usr/share/doc/libc6/copyright"]
+# The managed store runs the server, and the health check of compose.yaml runs the client.
+PROGRAMS = ["/usr/bin/redis-server", "/usr/bin/redis-cli"]
+CERTIFICATES = ["/etc/ssl/certs/ca-certificates.crt", "/usr/share/doc/ca-certificates/copyright"]
 
 
 def archive_of(files: dict[str, bytes], empty_folders: list[str], created: int) -> bytes:
@@ -50,11 +51,19 @@ def archive_of(files: dict[str, bytes], empty_folders: list[str], created: int) 
     return result.getvalue()
 
 
+def copyrights_of(files: list[str]) -> list[str]:
+    """Returns the notices of the Debian packages that have these files, which a package may list with or without /usr."""
+    patterns = ["*" + os.path.realpath(file).removeprefix("/usr") for file in files]
+    owners = subprocess.check_output(["dpkg-query", "--search", *patterns], text=True)
+    return [f"/usr/share/doc/{package}/copyright" for package in re.findall(r"^([^\s:]+):", owners, re.MULTILINE)]
+
+
 def root_files(prefix: Path) -> dict[str, bytes]:
-    glibc = re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", prefix / "bin/kvferry"], text=True))
+    libraries = re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", prefix / "bin/kvferry", *PROGRAMS], text=True))
+    from_debian = [*PROGRAMS, *libraries, *copyrights_of(PROGRAMS + libraries), *CERTIFICATES]
     own = [prefix / "bin/kvferry", *(prefix / "share/doc/kvferry/licenses").iterdir()]
     return {
-        **{name[1:]: Path(name).read_bytes() for name in glibc + FROM_THIS_MACHINE},
+        **{name[1:]: Path(name).read_bytes() for name in from_debian},
         **{f"usr/{file.relative_to(prefix)}": file.read_bytes() for file in own},
         "etc/kvferry/kvferry.yml": (ROOT / "packaging/container/kvferry.yml").read_bytes(),
         "etc/passwd": f"root:x:0:0::/:\nkvferry:x:{USER_ID}:{USER_ID}::/{DATA}:\n".encode(),

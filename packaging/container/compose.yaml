@@ -3,7 +3,9 @@
 #   docker compose up --detach
 # Other services of this file use node-a:8102, or all three nodes with port 8103 as the Sentinels of the primary 'ring'.
 # The containers share one host, so this ring survives the loss of a container or a volume, but not of that host.
+# To use a published image instead of building one, set KVFERRY_IMAGE in .env, and add --no-build.
 x-node: &node
+  image: ${KVFERRY_IMAGE:-kvferry}
   build:
     context: ../..
     dockerfile: packaging/container/Containerfile
@@ -12,18 +14,15 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 2m
   healthcheck:
-    # The image has no HTTP client.
-    test:
-      - CMD
-      - bash
-      - -c
-      - exec 3<>/dev/tcp/127.0.0.1/9115 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && head -n 1 <&3 | grep ' 200 '
+    # A node without a quorum turns this client away.
+    test: [CMD, redis-cli, -e, -p, "8102", PING]
     interval: 5s
     timeout: 3s
     start_period: 1m
 
 x-secrets: &secrets
   CLIENT_PASSWORD: ${CLIENT_PASSWORD:?set it in the file .env}
+  REDISCLI_AUTH: ${CLIENT_PASSWORD:?set it in the file .env}
   ADMIN_TOKEN: ${ADMIN_TOKEN:?set it in the file .env}
 
 services:

@@ -58,7 +58,8 @@ class Container:
     def is_healthy(self) -> bool:
         assert self.process.is_alive(), self.process.output()
         with self.host.entered():
-            return subprocess.run(self.service["healthcheck"]["test"][1:], capture_output=True, check=False).returncode == 0
+            return subprocess.run(self.service["healthcheck"]["test"][1:], capture_output=True, check=False,
+                                  env={"PATH": "/usr/bin", **self.service["environment"]}).returncode == 0
 
     def ask(self, *command, port=8102, login=(SECRETS["CLIENT_PASSWORD"],)):
         with self.host.entered(), TrialWire(port, *login, host=self.host.address, seconds=WAIT_SECONDS) as client:

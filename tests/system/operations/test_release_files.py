@@ -181,6 +181,24 @@ def test_the_image_serves_a_cache_and_a_durable_store_as_its_user(made, tmp_path
     assert count_through_restarts(command, ports["durable"], tmp_path / "log", cleanup) == [1, 2, 3]
 
 
+@needs_root
+def test_the_image_runs_a_managed_node_and_the_health_check_of_the_compose_file(made, tmp_path, cleanup):
+    call("skopeo", "--insecure-policy", "copy", "oci-archive:%s" % made("*.oci.tar"), "oci:%s/image:it" % tmp_path)
+    call("umoci", "unpack", "--image", "%s/image:it" % tmp_path, tmp_path / "bundle")
+    root, port = tmp_path / "bundle/rootfs", free_port()
+    (root / "etc/kvferry/kvferry.yml").write_text(
+        "ring:\n  listen: 127.0.0.1:%d\n  dyn_listen: 127.0.0.1:%d\n  stats_listen: 127.0.0.1:%d\n"
+        % (port, free_port(), free_port()) + "  tokens: '1'\n  convergence: on\n  managed: /var/lib/kvferry/data\n")
+    inside = ["env", "PATH=/usr/bin", shutil.which("chroot"), "--userspec=10001:10001", root]
+    node = Process([*inside, "/usr/bin/kvferry", "-c", "/etc/kvferry/kvferry.yml"], tmp_path / "log")
+    cleanup.add(node.terminate)
+    push = [*inside, "redis-cli", "-e", "-p", str(port), "RPUSH", "jobs", "one"]
+    wait_for(lambda: subprocess.run(push, capture_output=True, check=False).returncode == 0 or not node.is_alive(), 60,
+             "the node serves")
+    assert node.is_alive(), node.output()
+    assert (root / "usr/share/doc/redis-tools/copyright").exists()
+
+
 def test_the_image_is_also_an_archive_for_docker(made, tmp_path):
     call("skopeo", "--insecure-policy", "copy", "docker-archive:%s" % made("*.oci.tar"), "dir:%s/image" % tmp_path)
     assert len(json.loads((tmp_path / "image/manifest.json").read_text())["layers"]) == 1
