@@ -388,6 +388,13 @@ groups:
           summary: Ring node {{ $labels.instance }} lacks {{ $value | humanize1024 }}B of memory for a second copy of a large key.
           description: A backup fails, and a replica that has to copy the key cannot heal. `kvferry ring status` names the key and the remedy.
 
+      - alert: KvferryRingNoRoomForRewrite
+        expr: max_over_time(kvferry_ring_store_lacks_disk[5m]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The server of ring node {{ $labels.instance }} cannot rewrite its append-only file, or soon will not.
+          description: All servers of the ring exit when their volumes are full. `kvferry ring status` says how much space to add.
+
       - alert: KvferryRingStoreRefusesWrites
         expr: kvferry_ring_store_refuses_writes == 1
         for: 1m

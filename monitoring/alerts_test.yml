@@ -473,6 +473,17 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingNoRoomForCopy", severity="warning", instance="a"}', value: 1}
 
+  - name: a lack of disk space alerts at once, also if each rewrite ends it for a while
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_ring_store_lacks_disk{instance="a"}', values: 0x17 1 0x2}
+      - {series: 'kvferry_ring_store_lacks_disk{instance="b"}', values: 1x5 0x15}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingNoRoomForRewrite", severity="warning", instance="a"}', value: 1}
+
   - name: a refill alerts with its reason, and doubt alerts if it lasts
     interval: 1m
     input_series:

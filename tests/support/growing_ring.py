@@ -89,7 +89,8 @@ class GrowingRing(TrialRing):
 
         def expected(log: dict) -> str:
             names = [name_of(node) for node in site.values()]
-            return log["leader"] if datacenter == "dc1" else next(each["name"] for each in log["replicas"] if each["name"] in names)
+            first = next(each["name"] for each in log["replicas"] if each["name"] in names) if datacenter != "dc1" else None
+            return first or log["leader"]
 
         def agreed():
             first, *others = [self.ask_cluster_port(node, "CLUSTER", "SLOTS") for node in site.values()]

@@ -16,8 +16,12 @@ namespace {
 
 /// Returns the environment without WATCHDOG_PID, so that the service manager's watchdog also
 /// applies to a successor, which has another process id.
-std::vector<char*> child_environment() {
+std::vector<char*> child_environment(std::vector<std::string>& overrides) {
   std::vector<char*> variables;
+  variables.reserve(overrides.size());
+  for (std::string& setting : overrides) {
+    variables.push_back(setting.data());  // getenv() returns the first of two equal names.
+  }
   for (char** variable = environ; *variable != nullptr; ++variable) {
     if (!std::string_view(*variable).starts_with("WATCHDOG_PID=")) {
       variables.push_back(*variable);
@@ -69,9 +73,10 @@ Result<pid_t> start_child(const ChildCommand& command) {
             posix_spawnattr_init(&attributes) == 0 &&
             posix_spawnattr_setsigmask(&attributes, &unblocked) == 0 &&
             posix_spawnattr_setflags(&attributes, static_cast<short>(flags)) == 0);
+  std::vector<std::string> overrides = command.environment;
   pid_t pid = 0;
   const int error_number = posix_spawn(&pid, command.path.c_str(), &actions, &attributes,
-                                       arguments.data(), child_environment().data());
+                                       arguments.data(), child_environment(overrides).data());
   KVF_CHECK(posix_spawnattr_destroy(&attributes) == 0 &&
             posix_spawn_file_actions_destroy(&actions) == 0);
   if (error_number != 0) {

@@ -20,6 +20,8 @@ struct ChildCommand {
   std::vector<int> descriptors{};
   /// The child gets a process session of its own, which a terminal's signals do not reach.
   bool has_own_session = false;
+  std::vector<std::string>
+      environment{};  // Settings such as "LC_ALL=C", which override this process's.
 };
 
 /// The child has an empty signal mask, and this process's environment without WATCHDOG_PID.

@@ -56,6 +56,7 @@ struct ServiceStats {
   base::Counter idle_kicks;   // Closed because they were idle for too long.
   base::Counter yields;       // A client's requests had to wait for the next event-loop iteration.
   base::Counter parse_errors;
+  base::Counter redirects;        // Requests that a ring's cluster port has answered with MOVED.
   base::Counter memory_refusals;  // Requests refused because the memory limit was reached.
   base::Counter clients_blocked;  // Gauge of those in a blocking command.
   base::Counter inflight;         // Gauge.

@@ -222,6 +222,14 @@ void Engine::stage(const Stage& request, base::Callback<void(StoreOutcome)> done
   join->close();
 }
 
+void Engine::set_load(const NodeLoad& load) {
+  node_.loads.set_own(load);
+}
+
+void Engine::ask_for_loads() {
+  node_.loads.ask();
+}
+
 void Engine::drain() {
   node_.status_exchange.set_stopping(true);
 }

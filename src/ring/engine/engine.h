@@ -72,6 +72,10 @@ class Engine {
   /// Whether this node has accepted a change of members that is neither decided nor given up.
   bool has_requested_changes() const;
   Report report() const;
+  /// Takes this node's figures for MemberReport::load, apart from those of the store's size.
+  void set_load(const NodeLoad& load);
+  /// Makes the reports of the next seconds include the peers' loads.
+  void ask_for_loads();
   std::vector<PeerView> peers() const;
   /// It grows whenever a peer may have been added, removed, restarted, connected or lost.
   std::uint64_t peer_changes() const;

@@ -174,8 +174,9 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
                     .orders_remote_writes = context.settings.options.orders_remote_writes};
   }
   if (status.plans && context.peers.offers_protocol_7(receiver)) {
+    status.load = loads.news_for(receiver);
     if (CopyNews news = own_copy_news(context, logs);
-        !news.transfers.empty() || !news.obstacle.empty()) {
+        status.load || !news.transfers.empty() || !news.obstacle.empty()) {
       status.copies = std::move(news);
     }
   }

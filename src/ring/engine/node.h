@@ -13,6 +13,7 @@
 #include "ring/engine/backup/exports.h"
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/keyspace/cold_start.h"
+#include "ring/engine/load_exchange.h"
 #include "ring/engine/paxos/acceptor.h"
 #include "ring/engine/paxos/follower.h"
 #include "ring/engine/paxos/proposer.h"
@@ -87,6 +88,7 @@ struct Node final : private JobRunner,
   NodeContext context;
   Phases phases{context, context.members, context.state, context.peers};
   StatusExchange status_exchange{context, phases, *this};
+  LoadExchange loads{context, status_exchange};
 
   UnrepairableKeys unrepairable{context};
   LocalReplica replica{context, unrepairable, *this};

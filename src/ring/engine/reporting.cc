@@ -81,6 +81,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     report.condition = shown_condition_of(node);
     report.behind_seconds = age_seconds(node, node.context.state.get().synced);
     report.records = node.context.records.count();
+    report.load = node.loads.own();
+    report.avoids_clients = node.status_exchange.avoids_leading();
     return report;
   }
   if (const NodeStatus* const status = node.context.peers.status(id)) {
@@ -88,6 +90,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
         status->condition == Condition::Serving && status->plans && status->plans->departure != 0;
     report.condition = plans_to_leave ? Condition::Leaving : status->condition;
     report.records = status->records;
+    report.load = status->load ? std::optional(status->load->load) : std::nullopt;
+    report.avoids_clients = status->is_stopping;
   } else if (peer != nullptr && peer->link == LinkState::Incapable) {
     report.condition = Condition::Off;
   } else if (has_other_settings(node.context, id)) {

@@ -19,6 +19,7 @@
 #include "core/base/fd.h"
 #include "core/base/log.h"
 #include "core/base/result.h"
+#include "ring/managed/disk_use.h"
 #include "ring/managed/managed_options.h"
 #include "ring/managed/server_directory.h"
 
@@ -42,6 +43,7 @@ class ManagedServer {
   ~ManagedServer();
 
   std::string socket_path() const { return directory_.socket_path(); }
+  DiskUse measure_disk() const { return measure_disk_use(directory_.path()); }
   /// Returns why the server has recently ended or cannot start, or an empty text.
   const std::string& failure() const { return failure_; }
 

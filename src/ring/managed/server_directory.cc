@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <clocale>
 #include <deque>
 #include <fcntl.h>
 #include <filesystem>
@@ -51,6 +52,27 @@ base::Result<base::Fd> open_private(const std::string& path, int flags) {
     return base::Error::from_errno("cannot open '" + path + "'", error_number);
   }
   return file;
+}
+
+/// A fork that is killed leaves its file behind. The caller holds the lock, so no fork is running.
+void remove_abandoned_rewrites(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator each(directory, error), end; each != end;
+       each.increment(error)) {
+    if (each->path().filename().string().starts_with("temp-rewriteaof-")) {
+      std::filesystem::remove(each->path(), error);
+    }
+  }
+}
+
+/// Some servers exit if the environment names a locale that is not installed.
+std::vector<std::string> server_environment() {
+  const locale_t locale = newlocale(LC_COLLATE_MASK, "", nullptr);
+  if (locale == nullptr) {
+    return {"LC_ALL=C"};
+  }
+  freelocale(locale);
+  return {};
 }
 
 }  // namespace
@@ -142,6 +164,7 @@ base::Result<base::Fd> ServerDirectory::try_lock() const {
 base::Result<pid_t> ServerDirectory::launch(const ServerProgram& program, std::string_view settings,
                                             base::Fd lock) const {
   KVF_CHECK(lock.is_set());
+  remove_abandoned_rewrites(path_);
   if (auto written = ensure_content(file(kFormatName), format_text(program.product)); !written) {
     return written.error();
   }
@@ -158,7 +181,8 @@ base::Result<pid_t> ServerDirectory::launch(const ServerProgram& program, std::s
   return base::start_child({.path = program.path,
                             .arguments = {program.path, "-", "--dir", path_},
                             .descriptors = {input->get(), log->get(), log->get(), lock.get()},
-                            .has_own_session = true});
+                            .has_own_session = true,
+                            .environment = server_environment()});
 }
 
 bool ServerDirectory::has_settings(std::string_view settings) const {
@@ -171,6 +195,12 @@ std::string ServerDirectory::explain_exit() const {
   if (std::filesystem::space(path_, error).available < kFreeBytesMin) {
     return "the disk of '" + path_ + "' is full; make room there";
   }
+  const std::string warnings = last_warnings();
+  return fmt::format("{}{}see {}", warnings, warnings.empty() ? "" : "; ", file(kLogName));
+}
+
+std::string ServerDirectory::last_warnings() const {
+  std::error_code error;
   const std::string path = file(kLogName);
   const std::uint64_t size = std::filesystem::file_size(path, error);
   std::string tail;
@@ -178,8 +208,7 @@ std::string ServerDirectory::explain_exit() const {
     const std::uint64_t offset = size - std::min<std::uint64_t>(size, kLogTailBytes);
     static_cast<void>(base::read_at(log->get(), offset, kLogTailBytes, tail));
   }
-  const std::string warnings = last_warnings_in(tail);
-  return fmt::format("{}{}see {}", warnings, warnings.empty() ? "" : "; ", path);
+  return last_warnings_in(tail);
 }
 
 void ServerDirectory::limit_log() const {

@@ -50,6 +50,7 @@ class ServerDirectory {
 
   /// Returns why the last server has exited, as far as the log and the disk show it.
   std::string explain_exit() const;
+  std::string last_warnings() const;
   /// Applies kServerLogBytesMax.
   void limit_log() const;
 

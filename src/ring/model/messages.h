@@ -118,6 +118,15 @@ struct CopyNews {
   static auto fields(auto& self) { return std::tie(self.transfers, self.obstacle); }
 };
 
+/// A node that shows the ring to an operator sends this, and its peers then send theirs. Other
+/// statuses lack it, so that an idle ring's traffic stays low. It needs protocol 7.
+struct LoadNews {
+  bool is_asking = false;
+  NodeLoad load{};
+
+  static auto fields(auto& self) { return std::tie(self.is_asking, self.load); }
+};
+
 /// Request and reply alike. Partners exchange it once a second, and all nodes after a change.
 struct Status {
   using Reply = Status;
@@ -141,12 +150,13 @@ struct Status {
   std::optional<StatusTail> tail{};    // Only with `log`, and for a receiver of protocol 4.
   std::optional<StatusPlans> plans{};  // Only with `tail`, and for a receiver of protocol 6.
   std::optional<CopyNews> copies{};    // Only with `plans`, and for a receiver of protocol 7.
+  std::optional<LoadNews> load{};      // Only with `copies`.
 
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
                     self.records, self.state, self.incarnations, self.log, self.tail, self.plans,
-                    self.copies);
+                    self.copies, self.load);
   }
 };
 

@@ -64,6 +64,7 @@ Status to_wire(NodeStatus status) {
     wire.tail = std::move(status.tail);
     wire.plans = wire.tail ? status.plans : std::nullopt;
     wire.copies = wire.plans ? std::move(status.copies) : std::nullopt;
+    wire.load = wire.copies ? status.load : std::nullopt;
   }
   if (status.offers_tail) {
     wire.incarnations.insert(wire.incarnations.begin(), {.node = kTailOfferId});
@@ -105,7 +106,8 @@ NodeStatus from_wire(Status wire) {
                     .log = std::move(wire.log),
                     .tail = std::move(wire.tail),
                     .plans = wire.plans,
-                    .copies = std::move(wire.copies)};
+                    .copies = std::move(wire.copies),
+                    .load = wire.load};
   status.offers_tail = take_number(status.incarnations, kTailOfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
   if (const auto format = take_number(status.incarnations, kFlushStampsOfferId)) {

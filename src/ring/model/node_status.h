@@ -53,6 +53,7 @@ struct NodeStatus {
   std::optional<StatusTail> tail{};
   std::optional<StatusPlans> plans{};  // It travels only with `tail`.
   std::optional<CopyNews> copies{};    // It travels only with `plans`.
+  std::optional<LoadNews> load{};      // It travels only with `copies`.
 
   Doubt doubt() const noexcept { return tail ? tail->doubt : Doubt{}; }
   /// Whether the sender no longer works with nodes that lack protocol 2.

@@ -15,6 +15,18 @@ std::string shown_key(std::string_view name) {
                      database == 0 ? "" : fmt::format(" in database {}", database));
 }
 
+std::vector<std::pair<std::uint32_t, std::uint32_t>> slots_of(const PlaceSet& places) {
+  constexpr std::uint64_t kStep = ring::place_step(ring::KeyHash::ClusterSlot);
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> runs;
+  for (const auto& [first, last] : places.intervals()) {
+    // All keys of a slot have its first place, so a token need not be on a border.
+    if (const std::uint64_t begin = (first + kStep - 1) / kStep; begin <= last / kStep) {
+      runs.emplace_back(begin, last / kStep);
+    }
+  }
+  return runs;
+}
+
 std::string transfer_text(const TransferReport& transfer) {
   if (transfer.bytes == 0) {
     return fmt::format("{} is copying the key {} from {}", transfer.node, transfer.key,

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "ring/model/client_ports.h"
@@ -122,8 +123,25 @@ struct TransferReport {
 
 /// Returns a key's name for operators: short, and without control characters.
 std::string shown_key(std::string_view name);
+/// Returns the first and the last cluster slot of each run of slots in `places`.
+std::vector<std::pair<std::uint32_t, std::uint32_t>> slots_of(const PlaceSet& places);
 /// Returns one line that describes the transfer.
 std::string transfer_text(const TransferReport& transfer);
+
+/// How busy and how full one node is. A limit is 0 if there is none.
+struct NodeLoad {
+  std::uint64_t requests_per_second = 0;
+  std::uint64_t clients = 0;
+  std::uint64_t memory_bytes = 0;  // The rest concerns its store.
+  std::uint64_t memory_limit_bytes = 0;
+  std::uint64_t disk_bytes = 0;
+  std::uint64_t disk_limit_bytes = 0;
+
+  static auto fields(auto& self) {
+    return std::tie(self.requests_per_second, self.clients, self.memory_bytes,
+                    self.memory_limit_bytes, self.disk_bytes, self.disk_limit_bytes);
+  }
+};
 
 struct MemberReport {
   std::string name{};     // "datacenter/rack/first token"; the NODE of `remove`.
@@ -138,13 +156,15 @@ struct MemberReport {
   std::optional<double> behind_seconds{};
   double clock_offset_seconds = 0;  // Its clock minus that of the reporting node.
   std::uint64_t records = 0;
-  std::uint64_t hint_bytes = 0;  // That the reporting node keeps for it.
-  bool refuses_writes = false;   // Its store is full or read-only.
-  std::string tokens{};          // As in a seed. It is empty in the report of an earlier release.
+  std::uint64_t hint_bytes = 0;    // That the reporting node keeps for it.
+  bool refuses_writes = false;     // Its store is full or read-only.
+  std::string tokens{};            // As in a seed. It is empty in the report of an earlier release.
+  std::optional<NodeLoad> load{};  // That of a peer is known only after Engine::ask_for_loads().
 
   // The report's JSON omits the following.
   bool is_local = false;  // It is in the datacenter of the reporting node.
   ClientPorts client_ports{};
+  bool avoids_clients = false;  // It is about to stop, has just started, or doubts its store.
 };
 
 struct RangeReplicaReport {
@@ -167,6 +187,8 @@ struct RangeReport {
   std::string leader{};  // A MemberReport's name; empty if the range has none.
   std::uint64_t term = 0;
   std::vector<RangeReplicaReport> replicas{};  // Sorted by name.
+  std::string slots{};  // Such as "0-8191", if the ring places keys by their cluster slots.
+  std::uint64_t own_entries = 0;  // The position of the own replica. The JSON omits it.
 };
 
 /// A range as the clients of `cluster_listen` see it. It has the names of MemberReports.

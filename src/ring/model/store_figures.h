@@ -46,6 +46,14 @@ struct StoreFigures {
   /// The memory that the store would lack for a second copy of the largest key that clients write.
   std::uint64_t copy_shortage_bytes = 0;
   std::string copy_shortage{};  // The same in the form of Store::staging_refusal().
+  bool is_on_disk = false;      // `bytes` and `limit_bytes` concern a durable store's files.
+
+  // Only a managed server has the following.
+  std::string server{};  // Its product and version.
+  /// The size that its files will reach during the next rewrite of the append-only file.
+  std::uint64_t disk_peak_bytes = 0;
+  bool has_failed_rewrite = false;
+  std::string disk_warning{};  // The control thread adds it to the report. It may be empty.
 };
 
 }  // namespace kvferry::convergence

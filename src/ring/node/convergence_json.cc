@@ -99,6 +99,8 @@ void visit_fields(Visitor& visit, convergence::StoreFigures& store) {
   visit.if_present("slow_commit_ms", store.slow_commit_ms);
   visit.if_present("copy_shortage_bytes", store.copy_shortage_bytes);
   visit.if_present("copy_shortage", store.copy_shortage);
+  visit.if_present("server", store.server);
+  visit.if_present("disk_warning", store.disk_warning);
 }
 
 template <typename Visitor>
@@ -108,6 +110,16 @@ void visit_fields(Visitor& visit, convergence::TransferReport& transfer) {
   visit("key", transfer.key);
   visit("bytes", transfer.bytes);
   visit("per_mille", transfer.per_mille);
+}
+
+template <typename Visitor>
+void visit_fields(Visitor& visit, convergence::NodeLoad& load) {
+  visit("requests_per_second", load.requests_per_second);
+  visit("clients", load.clients);
+  visit("memory_bytes", load.memory_bytes);
+  visit("memory_limit_bytes", load.memory_limit_bytes);
+  visit("disk_bytes", load.disk_bytes);
+  visit("disk_limit_bytes", load.disk_limit_bytes);
 }
 
 template <typename Visitor>
@@ -123,6 +135,7 @@ void visit_fields(Visitor& visit, MemberReport& member) {
   visit("hint_bytes", member.hint_bytes);
   visit.if_present("refuses_writes", member.refuses_writes);
   visit.if_present("tokens", member.tokens);
+  visit.if_present("load", member.load);
 }
 
 template <typename Visitor>
@@ -140,6 +153,7 @@ void visit_fields(Visitor& visit, convergence::RangeReport& range) {
   visit("leader", range.leader);
   visit("term", range.term);
   visit("replicas", range.replicas);
+  visit.if_present("slots", range.slots);
 }
 
 template <typename Visitor>
@@ -316,7 +330,7 @@ class ReportReader {
     return read_if(json.is_number(), json, seconds);
   }
   template <typename Value>
-  static bool read(const nlohmann::json& json, std::optional<Value>& value) {
+  bool read(const nlohmann::json& json, std::optional<Value>& value) {
     return json.is_null() || read(json, value.emplace());
   }
   template <typename Enum>

@@ -203,6 +203,12 @@ constexpr auto kRingStoreMetrics = metric_table<StoreFigures>(
          "kvferry_ring_store_copy_shortage_bytes",
          "The memory that the store lacks for a second copy of the largest key that clients write"},
         {field<&StoreFigures::copy_shortage>, "copy_shortage"},
+        {[](const StoreFigures& store) { return !store.disk_warning.empty(); }, "lacks_disk",
+         "kvferry_ring_store_lacks_disk",
+         "1 while a managed server's last rewrite has failed, or its volume is too small for the "
+         "next"},
+        {field<&StoreFigures::disk_warning>, "disk_warning"},
+        {field<&StoreFigures::server>, "server"},
     });
 
 MetricValue convergence_states(const Report& report) {

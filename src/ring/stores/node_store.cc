@@ -394,6 +394,10 @@ class PoolStore final : public NodeStore {
       sum.evictions += part.evictions;
       sum.slow_commit_ms = std::max(sum.slow_commit_ms, part.slow_commit_ms);
       sum.eviction_policy = std::max(sum.eviction_policy, part.eviction_policy);
+      sum.is_on_disk = part.is_on_disk;
+      sum.server = part.server;  // A managed store has only one part.
+      sum.disk_peak_bytes = part.disk_peak_bytes;
+      sum.has_failed_rewrite = part.has_failed_rewrite;
       sum.is_damaged = sum.is_damaged || part.is_damaged;
       sum.has_expiring_keys = sum.has_expiring_keys || part.has_expiring_keys;
       if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {

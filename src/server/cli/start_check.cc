@@ -28,6 +28,7 @@
 #include "ring/discovery/polled_provider.h"
 #include "ring/discovery/provider.h"
 #include "ring/managed/server_directory.h"
+#include "ring/managed/server_trial.h"
 #include "ring/node/peer_tls.h"
 #include "server/runtime/scripts/script_trial.h"
 #include "server/runtime/stores/flash_tier.h"
@@ -148,7 +149,13 @@ class StartCheck {
       const ring::ServerDirectory directory(node.managed.directory);
       check_directory_of(directory.path(), place("managed"));
       claim_path(directory.path(), place("managed"));
-      expect_here(directory.choose_program(node.managed.program), place("managed"));
+      const auto program = directory.choose_program(node.managed.program);
+      expect_here(program, place("managed"));
+      if (program && !node.managed.config.empty()) {
+        expect_here(
+            ring::try_server_settings(*program, node.managed.config, node.convergence.version_db),
+            place("managed_config"));
+      }
     }
     if (node.secure != ring::SecureOption::None) {
       expect_here(dnode::RingKey::open(node.pem_key_file), place("pem_key_file"));

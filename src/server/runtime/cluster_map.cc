@@ -12,7 +12,6 @@ namespace {
 
 std::vector<front::SlotRun> slots_of_primary(std::string_view name,
                                              const convergence::Report& report) {
-  constexpr std::uint64_t kStep = ring::place_step(ring::KeyHash::ClusterSlot);
   convergence::PlaceSet places;
   for (const convergence::ClusterRange& range : report.cluster_ranges) {
     if (range.primary == name) {
@@ -20,39 +19,51 @@ std::vector<front::SlotRun> slots_of_primary(std::string_view name,
     }
   }
   std::vector<front::SlotRun> runs;
-  for (const auto& [first, last] : places.intervals()) {
-    // All keys of a slot have its first place, so a token need not be on a border.
-    const front::SlotRun run{static_cast<std::uint32_t>((first + kStep - 1) / kStep),
-                             static_cast<std::uint32_t>(last / kStep)};
-    if (run.first <= run.last) {
-      runs.push_back(run);
-    }
+  for (const auto& [first, last] : slots_of(places)) {
+    runs.push_back({first, last});
   }
   return runs;
 }
 
-bool is_shown_as_replica(const convergence::MemberReport& member) {
+bool serves_cluster_clients(const convergence::MemberReport& member) {
   using enum convergence::Condition;
-  return member.is_self || (member.is_local && member.client_ports.cluster.port != 0 &&
-                            member.condition >= Recovering && member.condition <= Leaving);
+  return !member.avoids_clients &&
+         (member.is_self || (member.client_ports.cluster.port != 0 &&
+                             member.condition >= Recovering && member.condition <= Leaving));
 }
 
-front::ClusterNode cluster_node_of(const convergence::MemberReport& member) {
-  const auto& [host, port] = member.client_ports.cluster;
-  front::ClusterNode node = front::make_cluster_node(ring::NodeAddress{host, port}.to_string());
+/// An absent member stays listed, because Lettuce follows a redirect only to a node that it knows.
+bool is_listed(const convergence::MemberReport& member) {
+  using enum convergence::Condition;
+  return member.is_self || (member.is_local && member.condition != Left &&
+                            (member.client_ports.cluster.port != 0 || member.condition == Down));
+}
+
+}  // namespace
+
+/// A member that this process has never met probably has the same port as this node.
+front::ClusterNode ClusterMap::node_of(const convergence::MemberReport& member,
+                                       const convergence::Report& report) const {
+  ring::NodeAddress address;
+  if (const auto known = known_ports_.find(member.name); known != known_ports_.end()) {
+    address = {known->second.host, known->second.port};
+  } else if (const auto own = known_ports_.find(report.name); own != known_ports_.end()) {
+    address = {front::make_cluster_node(member.address).host, own->second.port};
+  }
+  front::ClusterNode node = front::make_cluster_node(address.to_string());
   node.is_self = member.is_self;
   return node;
 }
 
 /// Returns the primaries and then the replicas, or nothing if the report lacks some primary.
-std::vector<front::ClusterNode> cluster_nodes_of(const convergence::Report& report) {
+std::vector<front::ClusterNode> ClusterMap::nodes_of(const convergence::Report& report) const {
   std::vector<front::ClusterNode> nodes;
   std::map<std::string_view, std::size_t> primaries;
   std::uint32_t covered = 0;
   for (const convergence::MemberReport& member : report.members) {
     for (const front::SlotRun& run : slots_of_primary(member.name, report)) {
       if (primaries.emplace(member.name, nodes.size()).second) {
-        nodes.push_back(cluster_node_of(member));
+        nodes.push_back(node_of(member, report));
       }
       nodes.back().slots.push_back(run);
       covered += run.last - run.first + 1;
@@ -62,7 +73,7 @@ std::vector<front::ClusterNode> cluster_nodes_of(const convergence::Report& repo
     return {};
   }
   for (const convergence::MemberReport& member : report.members) {
-    if (primaries.contains(member.name) || !is_shown_as_replica(member)) {
+    if (primaries.contains(member.name) || !is_listed(member)) {
       continue;
     }
     // It follows the primary of one of its own ranges, preferably one that has few replicas.
@@ -73,27 +84,42 @@ std::vector<front::ClusterNode> cluster_nodes_of(const convergence::Report& repo
       }
     }
     const auto chosen = std::ranges::min_element(candidates, {}, [&](std::size_t index) {
-      return std::ranges::count(nodes, std::optional(index), &front::ClusterNode::primary);
+      return std::ranges::count_if(nodes, [index](const front::ClusterNode& node) {
+        return node.primary == index && !node.is_failed;
+      });
     });
-    nodes.emplace_back(cluster_node_of(member)).primary = chosen == candidates.end() ? 0 : *chosen;
+    nodes.emplace_back(node_of(member, report)).primary = chosen == candidates.end() ? 0 : *chosen;
+    nodes.back().is_failed = !serves_cluster_clients(member);
   }
   return nodes;
 }
 
-}  // namespace
-
 std::shared_ptr<const front::ClusterFace> ClusterMap::review(const convergence::Report& report,
                                                              base::SteadyTime now) {
-  if (std::vector<front::ClusterNode> nodes = cluster_nodes_of(report);
-      !nodes.empty() && nodes != nodes_) {
+  using Redirects = front::ClusterFace::Redirects;
+  for (const convergence::MemberReport& member : report.members) {
+    if (member.client_ports.cluster.port != 0) {
+      known_ports_[member.name] = member.client_ports.cluster;
+    }
+  }
+  std::uint64_t entries = 0;
+  for (const convergence::RangeReport& range : report.ranges) {
+    entries += range.own_entries;
+  }
+  *offset_ = std::max(offset_->load(), entries);
+  Redirects redirects = Redirects::Never;
+  if (std::vector<front::ClusterNode> nodes = nodes_of(report); !nodes.empty() && nodes != nodes_) {
     nodes_ = std::move(nodes);
     paused_until_ = now + kRedirectPause;
+    leaves_at_.reset();
   } else if (paused_until_ && now >= *paused_until_) {
     paused_until_.reset();
+    redirects = is_leaving_ ? Redirects::Always : Redirects::UnlessReadOnly;
+    leaves_at_ = is_leaving_ ? std::optional(now + kFarewellTime) : std::nullopt;
   } else {
     return nullptr;
   }
-  return std::make_shared<const front::ClusterFace>(nodes_, !paused_until_);
+  return std::make_shared<const front::ClusterFace>(nodes_, redirects, offset_);
 }
 
 }  // namespace kvferry::runtime

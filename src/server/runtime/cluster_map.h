@@ -3,8 +3,12 @@
 // Threads: one. It does no I/O.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "core/base/clock.h"
@@ -17,14 +21,30 @@ namespace kvferry::runtime {
 /// until it gives up. So a node whose map has changed forwards all requests for this long.
 inline constexpr base::Millis kRedirectPause{1'500};
 
+/// Some clients read the map again only after a redirect, so a node that stops redirects this long.
+inline constexpr base::Millis kFarewellTime{2'000};
+
 class ClusterMap {
  public:
   /// Returns the face that the port must have from now on, or null if it stays the same. Call it
   /// several times a second.
   std::shared_ptr<const front::ClusterFace> review(const convergence::Report& report,
                                                    base::SteadyTime now);
+  /// Makes the port redirect the reads of READONLY clients too, because the node is about to stop.
+  void leave() { is_leaving_ = true; }
+  /// Returns whether the clients have been redirected for kFarewellTime since leave().
+  bool has_left(base::SteadyTime now) const { return leaves_at_ && now >= *leaves_at_; }
 
  private:
+  std::vector<front::ClusterNode> nodes_of(const convergence::Report& report) const;
+  front::ClusterNode node_of(const convergence::MemberReport& member,
+                             const convergence::Report& report) const;
+
+  std::map<std::string, convergence::HostPort> known_ports_;  // By member, also while it is down.
+  std::shared_ptr<std::atomic<std::uint64_t>> offset_ =
+      std::make_shared<std::atomic<std::uint64_t>>(0);
+  bool is_leaving_ = false;
+  std::optional<base::SteadyTime> leaves_at_;
   std::vector<front::ClusterNode> nodes_;
   std::optional<base::SteadyTime> paused_until_;
 };

@@ -1,13 +1,28 @@
 #include "server/runtime/ring_service.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "ring/node/backup_console.h"
 #include "ring/node/ring_console.h"
 #include "ring/node/ring_metrics.h"
+#include "ring/service/engine_runner.h"
 #include "server/runtime/listeners/tls_watch.h"
 
 namespace kvferry::runtime {
+namespace {
+
+/// Calls `use` on the first worker, unless its engine has stopped.
+template <typename Use>
+void with_runner(convergence::Hub& hub, Use use) {
+  hub.post([use](convergence::EngineRunner* runner) {
+    if (runner != nullptr) {
+      use(*runner);
+    }
+  });
+}
+
+}  // namespace
 
 base::Result<void> RingService::check_reloadable(
     const std::optional<ring::NodeConfig>& node) const {
@@ -136,15 +151,60 @@ void RingService::maintain() {
   if (managed_ != nullptr) {
     managed_->maintain(control_.loop->now());
   }
-  if (convergence_ == nullptr || !node_->has_names() || control_.loop->now() < next_name_review_) {
+  const base::Nanos elapsed = control_.loop->now() - reviewed_at_;
+  if (convergence_ == nullptr || elapsed < base::Seconds(1)) {
     return;
   }
-  next_name_review_ = control_.loop->now() + net::DnsIntervals().min;
-  if (std::ranges::any_of(convergence_->report().members, [](const auto& member) {
-        return member.condition >= convergence::Condition::Stranger;
-      })) {
+  reviewed_at_ = control_.loop->now();
+  measure_load(elapsed);
+  const auto is_wrong = [](const convergence::MemberReport& member) {
+    return member.condition >= convergence::Condition::Stranger;
+  };
+  if (node_->has_names() && std::ranges::any_of(convergence_->report().members, is_wrong)) {
     node_->on_wrong_peer();
   }
+}
+
+void RingService::measure_load(base::Nanos elapsed) {
+  convergence::NodeLoad load;
+  std::uint64_t replies = 0;
+  for (const stats::StatsRegistry::ServiceEntry& service : registry_.services()) {
+    load.clients += service.stats->connections.get();
+    for (const base::Counter& count : service.stats->replies) {
+      replies += count.get();
+    }
+  }
+  const std::uint64_t added = replies - std::min(replies, std::exchange(replies_, replies));
+  load.requests_per_second = static_cast<std::uint64_t>(
+      std::lround(static_cast<double>(added) / std::chrono::duration<double>(elapsed).count()));
+  if (managed_ != nullptr) {
+    disk_ = managed_->measure_disk();
+    load.disk_bytes = disk_.used_bytes;
+    load.disk_limit_bytes = disk_.limit_bytes;
+  }
+  with_runner(*convergence_,
+              [load](convergence::EngineRunner& runner) { runner.engine().set_load(load); });
+}
+
+void RingService::hand_over() {
+  with_runner(*convergence_, [](convergence::EngineRunner& runner) { runner.drain(); });
+}
+
+void RingService::ask_for_loads() const {
+  if (convergence_ != nullptr) {
+    with_runner(*convergence_,
+                [](convergence::EngineRunner& runner) { runner.engine().ask_for_loads(); });
+  }
+}
+
+bool RingService::has_cluster_clients() const {
+  if (convergence_ == nullptr || !config()->cluster_listen.is_set()) {
+    return false;
+  }
+  const std::string port = ":" + std::to_string(config()->cluster_listen.port);
+  return std::ranges::any_of(registry_.services(), [&](const auto& service) {
+    return service.address.ends_with(port) && service.stats->connections.get() != 0;
+  });
 }
 
 base::Result<void> RingService::stop_store(const std::function<bool()>& is_interrupted) {
@@ -215,6 +275,10 @@ convergence::Report RingService::report() const {
   if (managed_ != nullptr && !managed_->failure().empty() &&
       report.condition == convergence::Condition::StoreDown) {
     report.blocked_by += "; " + managed_->failure();
+  }
+  if (managed_ != nullptr && report.condition != convergence::Condition::StoreDown) {
+    report.store.disk_warning =
+        ring::disk_warning(disk_, report.store.disk_peak_bytes, report.store.has_failed_rewrite);
   }
   const base::WallTime now = base::WallTime::clock::now();
   for (const TlsWatch::Certificate& certificate : control_.tls->certificates()) {

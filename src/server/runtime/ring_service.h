@@ -24,6 +24,7 @@
 #include "ring/service/hub.h"
 #include "server/runtime/control_context.h"
 #include "server/runtime/worker/worker_set.h"
+#include "server/stats/stats_registry.h"
 
 namespace kvferry::runtime {
 
@@ -33,13 +34,14 @@ class RingService final : private ring::ConvergenceControl {
       const ring::ConvergenceOptions&)>;
 
   /// The console reports the numbers that `collect_metrics` returns.
-  /// `control` and `workers` must outlive the service. `open_hints` opens the queues of the writes
+  /// The references must outlive the service. `open_hints` opens the queues of the writes
   /// that other nodes have missed.
   RingService(const ControlContext& control, const WorkerSet& workers,
-              std::function<admin::MetricsModel()> collect_metrics, OpenHints open_hints,
-              ring::OpenProvider open_provider)
+              stats::StatsRegistry& registry, std::function<admin::MetricsModel()> collect_metrics,
+              OpenHints open_hints, ring::OpenProvider open_provider)
       : control_(control),
         workers_(workers),
+        registry_(registry),
         collect_metrics_(std::move(collect_metrics)),
         open_hints_(std::move(open_hints)),
         open_provider_(std::move(open_provider)) {}
@@ -59,8 +61,13 @@ class RingService final : private ring::ConvergenceControl {
   /// Leaves the console's listener and the managed server to a successor. The console's connections
   /// stay open.
   void step_down();
-  /// Restarts a managed server that has ended, and resolves the peers' names again while the wrong
-  /// node answers. Call it several times a second.
+  /// Gives up the leadership of the node's ranges, because the process is about to stop.
+  void hand_over();
+  bool has_cluster_clients() const;
+  /// Makes the reports of the next seconds include the loads of the peers.
+  void ask_for_loads() const;
+  /// Restarts a managed server that has ended, measures the node's load, and resolves the peers'
+  /// names again while the wrong node answers. Call it several times a second.
   void maintain();
   /// Ends the managed server, unless a successor has it. The workers must have stopped.
   base::Result<void> stop_store(const std::function<bool()>& is_interrupted);
@@ -97,6 +104,7 @@ class RingService final : private ring::ConvergenceControl {
  private:
   base::Result<std::shared_ptr<convergence::Hub>> open_convergence(const ring::NodeConfig& node);
   void publish();
+  void measure_load(base::Nanos elapsed);
 
   // ring::ConvergenceControl
   convergence::Report report() const override;
@@ -106,6 +114,7 @@ class RingService final : private ring::ConvergenceControl {
 
   const ControlContext& control_;
   const WorkerSet& workers_;
+  stats::StatsRegistry& registry_;
   std::function<admin::MetricsModel()> collect_metrics_;
   OpenHints open_hints_;
   ring::OpenProvider open_provider_;
@@ -113,7 +122,9 @@ class RingService final : private ring::ConvergenceControl {
   std::shared_ptr<convergence::Hub> convergence_;  // Null with `convergence: off`.
   std::unique_ptr<ring::NodeKeeper> node_;
   std::unique_ptr<admin::AdminServer> console_;
-  base::SteadyTime next_name_review_{};
+  ring::DiskUse disk_;  // Of the managed server.
+  base::SteadyTime reviewed_at_{};
+  std::uint64_t replies_ = 0;  // Of all listeners, at that time.
   bool has_joined_ = false;
 };
 

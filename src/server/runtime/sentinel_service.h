@@ -45,6 +45,7 @@ class SentinelService final : private ring::SentinelHost {
   /// The first call opens the port, if `node` has one.
   base::Result<void> prepare(const ring::NodeConfig& node);
   void stop_listening();
+  ClusterMap& cluster_map() { return cluster_map_; }
 
  private:
   base::Result<void> open_port(const ring::NodeConfig& node);

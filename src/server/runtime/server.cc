@@ -25,6 +25,8 @@ namespace {
 
 /// The interval at which the log is flushed and the store reclaims expired items.
 constexpr base::Millis kTick{100};
+/// A node whose slot map keeps changing, or that nobody can relieve, stops after this time.
+constexpr base::Millis kFarewellTimeMax{7'000};
 
 std::string own_host_name() {
   std::array<char, HOST_NAME_MAX + 1> name{};
@@ -138,7 +140,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                  .is_taking_over = [this] { return succession_.holds_clients(); },
                  .step_down = [this] { step_down(); }}),
       ring_(
-          control_, workers_, [this] { return metrics_.collect(); },
+          control_, workers_, registry_, [this] { return metrics_.collect(); },
           [this](const auto& hints) { return succession_.open_hints(hints); },
           options_.open_seed_provider),
       pools_(control_, [this] { plans_.publish(); }),
@@ -550,7 +552,8 @@ void Server::reload_certificates() {
 }
 
 /// Keeps serving for `shutdown_delay`, so that load balancers see /readyz fail before the listeners
-/// close. Only the first request to stop waits, and a second one cancels the wait.
+/// close, and until cluster clients have been redirected. Only the first request to stop waits, and
+/// a second one cancels the wait.
 bool Server::postpones_drain() {
   if (std::exchange(is_stopping_, true)) {
     shutdown_timer_.cancel();
@@ -558,13 +561,32 @@ bool Server::postpones_drain() {
   }
   options_.on_stopping();
   const base::Millis delay = config().process.shutdown_delay;
-  if (delay == base::Millis(0)) {
+  const bool has_cluster_clients = ring_.has_cluster_clients();
+  if (delay == base::Millis(0) && !has_cluster_clients) {
     return false;
   }
-  log().write(base::LogLevel::Notice, "app", "not ready; serving until the delay ends",
-              {{"delay_ms", std::to_string(delay.count())}});
+  if (has_cluster_clients) {
+    log().write(base::LogLevel::Notice, "app", "handing over, and redirecting the cluster clients");
+    farewell_deadline_ = control_.loop->now() + kFarewellTimeMax;
+    sentinel_.cluster_map().leave();
+    ring_.hand_over();
+  }
+  if (delay != base::Millis(0)) {
+    log().write(base::LogLevel::Notice, "app", "not ready; serving until the delay ends",
+                {{"delay_ms", std::to_string(delay.count())}});
+  }
   control_.loop->timers().arm(shutdown_timer_, control_.loop->now() + delay);
   return true;
+}
+
+void Server::on_shutdown_delay_over() {
+  const base::SteadyTime now = control_.loop->now();
+  if (now < farewell_deadline_ && ring_.has_cluster_clients() &&
+      !sentinel_.cluster_map().has_left(now)) {
+    control_.loop->timers().arm(shutdown_timer_, now + kTick);
+  } else {
+    drain();
+  }
 }
 
 void Server::drain() {

@@ -156,6 +156,7 @@ class Server {
   base::Result<void> renew_certificates();
   void reload_certificates();
   bool postpones_drain();
+  void on_shutdown_delay_over();
   void drain();
   void step_down();
   void tick();
@@ -190,7 +191,8 @@ class Server {
   std::unique_ptr<admin::ReportPort> nutcracker_stats_;
   AutoReload auto_reload_;
   bool is_stopping_ = false;
-  net::Timer shutdown_timer_{net::Timer::Callback::to<&Server::drain>(this)};
+  base::SteadyTime farewell_deadline_{};
+  net::Timer shutdown_timer_{net::Timer::Callback::to<&Server::on_shutdown_delay_over>(this)};
   net::Timer tick_timer_;
 };
 

@@ -244,6 +244,8 @@ constexpr auto kListenerMetrics = metric_table<Listener>(
          "kind"},
         {redis_errors, "redis_errors", "kvferry_redis_errors_total",
          "Redis errors by prefix, such as `WRONGTYPE`", "code"},
+        {summed<&ServiceStats::redirects>, "redirects", "kvferry_client_redirects_total",
+         "Requests that a ring's cluster port has answered with `MOVED`"},
         {latency_buckets, "latency_buckets_us"},
         {ring_lookups<&front::RespStats::hits>, "hits"},
         {ring_lookups<&front::RespStats::misses>, "misses"},

@@ -13,6 +13,7 @@
 #include "core/base/process_usage.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/words.h"
+#include "proxy/front/redis/commands/cluster_face.h"
 #include "proxy/pool/redis/redis_shared.h"
 #include "server/stats/counter_sums.h"
 #include "server/stats/version.h"
@@ -189,7 +190,9 @@ void replication(const Sources& sources, std::string& out) {
   }
   // Redisson takes the count for its WAIT from here.
   figure_line(out, "connected_slaves", 0);
-  figure_line(out, "master_repl_offset", 0);
+  // Lettuce takes a replica of a cluster with the offset 0 for one without data.
+  const auto& cluster = sources.asker.cluster;
+  figure_line(out, "master_repl_offset", cluster == nullptr ? 0 : cluster->replication_offset());
 }
 
 void cpu(const Sources& /*sources*/, std::string& out) {

@@ -27,7 +27,7 @@ using Words = std::span<const std::string_view>;
 
 /// Ends the errors about something that only Redis has.
 inline constexpr std::string_view kRedisAdvice =
-    "use Redis servers, as kvferry ring init --store redis does";
+    "use Redis servers, as kvferry ring init --store managed does";
 
 /// The levels of redis.log().
 enum class LogLevel : std::uint8_t { Debug, Verbose, Notice, Warning };

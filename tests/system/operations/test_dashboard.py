@@ -1,6 +1,7 @@
 """The dashboard in headless Chromium, against live processes."""
 
 import copy
+import re
 
 import pytest
 
@@ -9,7 +10,10 @@ from support.admin_port import AdministeredRing, AdminPort, traffic
 from support.converging_ring import Strings, name_of
 from support.dashboard import check_first_screen, check_phone_layout, readout, save_screenshot
 from support.dashboard import fixture_chromium, fixture_engine, fixture_kvferry, fixture_page  # noqa: F401
+from support.growing_ring import GrowingRing
 from support.kvferry import pool, store
+from support.ports import free_port
+from support.trial_ring import THREE_HOSTS
 
 MARKUP_KEYS = ["<script>alert(1)</script>", "<img/src=x/onerror=alert(1)>"]
 
@@ -327,6 +331,7 @@ PROBLEMS = [
     ("seeds", {"state": {"up": False}}, "seed provider"),
     ("ring_store.refuses_writes", True, "store refuses writes"),
     ("ring_store.bytes", 10 ** 12, "of its limit"),
+    ("ring_store.disk_warning", "the server has failed to rewrite", "volumes may fill up"),
     ("ring_store.copy_shortage", "lacks 1 MiB", "copy would fail"),
     ("convergence.transfers", "dc/b/0 has 5 % of the key", "copying a large key"),
     ("convergence.state", "store_down", "cannot serve"),
@@ -388,3 +393,31 @@ def test_each_problem_changes_the_verdict(page, tmp_path, engine):
                          ".then(([{ findProblems }, { banner }]) => findProblems(null, arguments[0], null)"
                          ".map(({ tone, title, advice }) => banner(tone, title, ...advice).lastChild.textContent))", healthy)
         assert shown == notices
+
+
+def test_any_node_shows_the_whole_managed_ring(page, tmp_path, engine):
+    with GrowingRing(tmp_path, engine, "managed", THREE_HOSTS * 2, ["--cluster"]) as ring:
+        for node in ring.nodes:
+            node.edit("  managed:", "  managed_config: [maxmemory 256mb]\n  managed:")
+        idle, busy, *_ = ring.nodes
+        address = "127.0.0.1:%d" % free_port()  # The browser reaches no other host.
+        idle.edit(idle.local_host + ":9115", address)
+        ring.start_all()
+        page.driver.get("http://%s/" % address)
+        with ring.client(busy) as client:
+            def shows_requests():
+                for _ in range(50):
+                    client.value("SET", "key", 1)
+                return page.rows("#ring").get(name_of(busy), {}).get("Requests/s", "0") not in ("0", "–")
+
+            page.wait(shows_requests, "the other node's requests are shown")
+            page.wait(lambda: all(row["Memory"].endswith(" of 256 MiB") and " of " in row["Disk"]
+                                  for row in page.rows("#ring").values()), "each node's store is shown")
+            assert page.rows("#ring")[name_of(busy)]["Clients"] == "1"
+            page.wait(lambda: "managed server" in page.text("#memory"), "the chart has the server")
+            save_screenshot(page, "managed-ring")
+        assert re.fullmatch(r"managed, (Redis|Valkey) [\d.]+", page.rows("#stores")["Ring store"]["Kind"])
+        assert sorted(page.rows("#ranges")) == ["slots 0-8191", "slots 8192-16383"]
+        assert [row["Address"][-4:] for row in page.rows("#ports").values()] == ["8102", "8103", "8104", "8105"]
+        assert "No client has used this node" in page.text("#commands")
+        check_phone_layout(page, "managed-ring")

@@ -219,3 +219,31 @@ def test_valkey_is_preferred_unless_redis_has_written_the_files(ring, node):
         ring.terminate(node)
         for directory in (node.data, node.home / "hints"):
             shutil.rmtree(directory)
+
+
+@pytest.mark.parametrize("line, problem", [("maxmemory 4Gi", "memory value"), ("databases 4", "database 15"),
+                                           ("maxmemory 1kb", "OOM"), ("maxmemroy 1gb", "maxmemroy"), ("maxmemory 64mb", "")])
+def test_check_lets_the_server_judge_its_lines(ring, node, line, problem):
+    start_with_a_job(ring)
+    pids = node.store.pids()
+    configure(node, line)
+    done = subprocess.run([program(), "check", "--strict", "-c", node.file], capture_output=True, text=True, cwd=node.home,
+                          check=False)
+    assert bool(done.returncode) == bool(problem) and problem in done.stdout + done.stderr, done.stdout + done.stderr
+    assert has_the_job(ring) and node.store.pids() == pids
+
+
+def test_a_launch_deletes_abandoned_rewrites_and_survives_a_missing_locale(ring, node):
+    start_with_a_job(ring)
+    ring.terminate(node)
+    (node.data / "temp-rewriteaof-4711.aof").write_text("abandoned")
+    ring.start(node, prefix=["env", "-u", "LC_ALL", "LANG=xx_XX.UTF-8"])
+    assert has_the_job(ring) and not list(node.data.glob("temp-rewriteaof-4711*"))
+
+
+def test_a_refused_change_of_notifications_is_logged_once_with_its_line(ring, node):
+    start_with_a_job(ring)
+    for _ in range(2):
+        assert "managed_config" in str(ring.ask(node, "CONFIG", "SET", "notify-keyspace-events", "KEA"))
+    ring.terminate(node)
+    assert node.log().count("'notify-keyspace-events KEA'") == 1

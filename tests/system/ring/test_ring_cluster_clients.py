@@ -1,12 +1,14 @@
 """Unmodified clients of Redis Cluster on a ring of `ring init --cluster`, with passwords and TLS."""
 
 import os
+import re
 import subprocess
 
 import pytest
 
 from support import clients
 from support.converging_ring import PATIENCE_SECONDS
+from support.faulty_ring import upgraded_in_place
 from support.growing_ring import CLUSTER_PORT, GrowingRing
 from support.ring_shapes import STORES
 from support.sentinel_writers import acknowledged, start_writer, wait_for_writes
@@ -70,6 +72,32 @@ def test_libraries_lose_no_write_while_the_ring_grows_loses_a_leader_and_shrinks
         assert sum(ring.ask_cluster_port(node, "DBSIZE") for node in primaries) == len(keys) >= len(written)
 
 
+@pytest.mark.parametrize("count", [3, pytest.param(6, marks=pytest.mark.slow)])
+def test_a_rolling_restart_and_upgrades_in_place_cause_no_error(tmp_path, io, cleanup, count):
+    with GrowingRing(tmp_path, io, "managed", (THREE_HOSTS * 2)[:count], OPTIONS) as ring:
+        for number, node in enumerate(ring.nodes):
+            node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/t%d\n  takeover_timeout: 60s\n" % (tmp_path, number))
+        ring.start_all().wait_cluster_primaries()
+        writers = {name: start_writer(name, tmp_path, "cluster", **variables_of(ring))
+                   for name in ("lazy_map.py", "redis_py.py", "ioredis.js", "node_redis.js")}
+        for writer in writers.values():
+            cleanup.add(writer.kill)
+        wait_for_writes(writers)
+        for node in ring.leader_first():
+            ring.terminate(node)
+            wait_for_writes(writers)
+            ring.start(node)
+            ring.wait_healthy()
+        for node in ring.nodes:
+            with upgraded_in_place(ring, node):
+                wait_for_writes(writers)
+            ring.wait_healthy()
+        failures = {name: re.findall("\nfailed .*", writer.output())[:3] for name, writer in writers.items()}
+        assert not any(failures.values()), failures
+        for writer in writers.values():
+            writer.kill()
+
+
 @pytest.fixture(scope="module", name="ring")
 def fixture_ring(tmp_path_factory, io):
     with GrowingRing(tmp_path_factory.mktemp("ring"), io, "managed", THREE_HOSTS * 2, OPTIONS) as ring:
@@ -87,6 +115,11 @@ def test_a_scan_finds_each_key_once(ring, name):
 @pytest.mark.parametrize("tag", ["a", "b"])  # These are in different ranges.
 def test_tagged_bullmq_queues_run(ring, tag):
     assert run_client(ring, *clients.program_of(clients.FOLDER / "bullmq.js", ring.folder), "cluster", tag) == ""
+
+
+@pytest.mark.parametrize("adapter", ["createAdapter", "createShardedAdapter"])
+def test_socket_io_counts_its_servers(ring, adapter):
+    run_client(ring, *clients.program_of(clients.FOLDER / "frameworks" / "socket_io.js", ring.folder), adapter)
 
 
 def test_redis_benchmark_runs(ring):

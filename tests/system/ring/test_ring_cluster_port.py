@@ -1,5 +1,6 @@
 """The replies of `cluster_listen`, and the files of `ring init --cluster`."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -71,14 +72,42 @@ def test_only_the_cluster_port_redirects_and_only_requests_with_keys(ring):
         assert [ring.ask_cluster_port(node, "SPUBLISH", HIGH_KEY, "hello") for node in (low, high)] == [1, 1]
 
 
-def test_a_replica_serves_the_reads_of_its_primary_after_readonly(ring):
+def test_a_replica_serves_any_read_after_readonly(ring):
     low, _ = ring.wait_cluster_primaries()
     replica = next(node for node in ring.others(low) if node.token == low.token)
     ring.write(low, {LOW_KEY: "value"})
     moved = wait_redirect(ring, replica, LOW_KEY, low)
     with ring.client(replica, port=CLUSTER_PORT) as client:
         assert client.value("READONLY") == b"OK" and client.value("GET", LOW_KEY) == b"value"
-        assert str(client.value("DEL", LOW_KEY)) == moved and str(client.value("GET", HIGH_KEY)).startswith("MOVED")
+        assert str(client.value("DEL", LOW_KEY)) == moved and client.value("STRLEN", HIGH_KEY + "{%s}" % HIGH_KEY) == 0
+        assert b"master_repl_offset:0\r" not in client.value("INFO", "replication")
+
+
+def test_a_redirect_has_its_own_counter(ring):
+    def counts() -> list:
+        return [sum(int(line.split()[-1]) for line in low.console("/metrics").splitlines() if re.match(pattern, line))
+                for pattern in ("kvferry_client_redirects_total", "kvferry_request_errors_total")]
+
+    low, high = ring.wait_cluster_primaries()
+    moved = wait_redirect(ring, low, HIGH_KEY, high)
+    redirects, errors = counts()
+    assert [str(ring.ask_cluster_port(low, "GET", HIGH_KEY)) for _ in range(5)] == [moved] * 5
+    assert counts() == [redirects + 5, errors]
+
+
+def test_the_counts_of_subscribers_add_up_over_all_nodes(ring):
+    def total(*words) -> int:
+        replies = [ring.ask_cluster_port(node, "PUBSUB", *words) for node in ring.nodes]
+        return sum(replies) if words == ("NUMPAT",) else [sum(reply[place] for reply in replies) for place in (1, 3)]
+
+    ring.wait_cluster_primaries()
+    with ring.client(ring.nodes[0], port=CLUSTER_PORT) as first, ring.client(ring.nodes[1], port=CLUSTER_PORT) as second:
+        for client, *words in [(first, "SUBSCRIBE", LOW_KEY), (second, "SUBSCRIBE", LOW_KEY), (second, "SUBSCRIBE", HIGH_KEY),
+                               (first, "SSUBSCRIBE", LOW_KEY), (first, "PSUBSCRIBE", "x*")]:
+            client.value(*words)
+        ring.wait(lambda: (total("NUMSUB", LOW_KEY, HIGH_KEY), total("SHARDNUMSUB", LOW_KEY, HIGH_KEY), total("NUMPAT"))
+                  == ([2, 1], [1, 0], 1), "the counts add up")
+        assert all(ring.ask(node, "PUBSUB", "NUMSUB", LOW_KEY)[1] == 2 for node in ring.nodes)
 
 
 @pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB"])
@@ -110,6 +139,29 @@ def test_a_second_site_names_its_own_nodes_at_their_advertised_addresses(tmp_pat
         assert ring.ask_cluster_port(primary, "INCR", LOW_KEY) == ring.ask_cluster_port(primary, "DBSIZE") == 1
         shown = {tuple(node[:2]) for node in ring.ask_cluster_port(first, "CLUSTER", "SLOTS")[0][2:]}
         assert shown == {(first.peer_host.encode(), CLUSTER_PORT), (b"nat.example", 7105)}
+
+
+def test_an_absent_member_stays_listed_and_only_a_node_with_cluster_clients_delays_its_stop(tmp_path, io):
+    def is_listed_as_failed(node) -> bool:
+        lines = ring.ask_cluster_port(node, "CLUSTER", "NODES").decode().splitlines()
+        failed = [line.split()[1].split("@")[0] for line in lines if ",fail " in line]
+        return failed == ["%s:%d" % (absent.peer_host, CLUSTER_PORT)]
+
+    with GrowingRing(tmp_path, io, "durable", options=["--cluster"]) as ring:
+        absent, restarted, other = ring.start_all().nodes
+        ring.terminate(absent)
+        assert "redirecting" not in absent.log()
+        with ring.client(restarted, port=CLUSTER_PORT) as client:
+            assert client.value("PING") == b"PONG"
+            ring.terminate(restarted)
+        assert "redirecting the cluster clients" in restarted.log()
+        ring.start(restarted)  # It has never met the absent member.
+        ring.wait(lambda: ring.report(restarted)["state"] == "serving", "the node is back")
+        ring.wait_cluster_primaries()
+        for node in (restarted, other):
+            ring.wait(lambda: is_listed_as_failed(node), "the absent member is listed as failed")
+            shard, = ring.ask_cluster_port(node, "CLUSTER", "SHARDS")
+            assert sorted(each[-1] for each in shard[3]) == [b"fail", b"online", b"online"]
 
 
 def test_each_primary_of_uneven_racks_has_a_replica_even_if_too_few_are_left(tmp_path, io):

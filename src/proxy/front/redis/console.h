@@ -21,6 +21,7 @@ class Console {
   ClientPause pause;
   std::atomic<std::uint64_t> monitor_lines_lost{0};  // Dropped for slow MONITOR clients.
   std::atomic<unsigned> logged_refusals{0};          // One bit for each Refusal.
+  std::atomic<bool> has_logged_events{false};        // A refused change of notify-keyspace-events.
 
   /// Returns whether `taken` reaches the threshold of the slow log or of the latency monitor.
   bool is_late(base::Nanos taken) const noexcept {

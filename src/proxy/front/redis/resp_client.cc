@@ -9,6 +9,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "proxy/front/redis/commands/ring_store_info.h"
+#include "proxy/front/redis/commands/slot_subscribers.h"
 #include "proxy/front/redis/refusals.h"
 #include "proxy/front/redis/resp_lookup.h"
 #include "proxy/front/redis/resp_subscriber.h"
@@ -333,6 +334,13 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   stats().replies[static_cast<std::size_t>(part.code)].add(1);
   if (transaction_ != nullptr) [[unlikely]] {
     transaction_->on_reply(call, part);
+  }
+  if (options().is_cluster_port && part.is_first) [[unlikely]] {
+    const std::string own = own_subscriber_counts(redis::command(call.redis_command), part.bytes,
+                                                  *options().cluster, *worker().redis_host);
+    call::ReplyPart corrected = part;
+    corrected.bytes = own.empty() ? part.bytes : own;
+    return session_.replies_.take(call, corrected);
   }
   return session_.replies_.take(call, part);
 }

@@ -151,6 +151,7 @@ class RespClient final : public RespConnection {
   void dispatch(Args args, std::string_view bytes);
   void run(const redis::Command& command, Args args, std::string_view bytes);
   bool redirect(const redis::Command& command, Args args);
+  void note_rejection(const redis::Command& command);
   void run_in_transaction(const redis::Request& request);
   void answer_here(const redis::Command& command, Args args);
   void run_handler(const CommandHandler& handler, const redis::Command& command, Args args,

@@ -134,14 +134,20 @@ bool RespClient::redirect(const Command& command, Args args) {
     }
     key_at = keys.all().front().index;
   }
-  const ClusterFace& cluster = *options().cluster;
   const std::uint16_t slot = worker().redis_host->key_slot(args[key_at]);
-  const ClusterNode* const primary = cluster.redirect_for(slot);
-  if (primary == nullptr ||
-      (allows_replicas_ && primary == cluster.own_primary() && redis::is_always_read(command))) {
+  const ClusterNode* const primary =
+      options().cluster->redirect_for(slot, allows_replicas_ && redis::is_always_read(command));
+  if (primary == nullptr) {
     return false;
   }
-  reject(command, fmt::format("MOVED {} {}:{}", slot, primary->host, primary->port));
+  // A redirect is no failure, so it does not count among the listener's error replies.
+  const std::string line = fmt::format("-MOVED {} {}:{}\r\n", slot, primary->host, primary->port);
+  note_rejection(command);
+  stats().redirects.add(1);
+  stats().resp.errors.add(line);
+  if (!is_silent_) {
+    session_.replies_.add_answer(line);
+  }
   return true;
 }
 
@@ -348,11 +354,15 @@ void RespClient::start_timing() {
   }
 }
 
-void RespClient::reject(const Command& command, std::string_view error) {
+void RespClient::note_rejection(const Command& command) {
   stats().resp.of(command.id).rejected.add(1);
   if (transaction_ != nullptr) {
     transaction_->fail();
   }
+}
+
+void RespClient::reject(const Command& command, std::string_view error) {
+  note_rejection(command);
   std::string& text = service_.resp_reply_;
   text.clear();
   resp::ReplyWriter(version_, text).error(error);

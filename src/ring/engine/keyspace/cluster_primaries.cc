@@ -13,6 +13,14 @@ bool takes_cluster_clients(const NodeContext& node, NodeId id) {
          node.peers.is_responsive(id) && node.members.client_ports_of(id).cluster.port != 0;
 }
 
+/// Whether a node may take the place of a leader. One that is about to stop would strand clients.
+bool may_stand_in(const NodeContext& node, NodeId id) {
+  const NodeStatus* const status = node.peers.status(id);
+  const bool is_stopping =
+      id == node.self() ? node.is_stopping : status != nullptr && status->is_stopping;
+  return !is_stopping && takes_cluster_clients(node, id);
+}
+
 NodeId cluster_primary_of(const NodeContext& node, const LogDirectory& directory,
                           const Range& range) {
   const LogRange* const logged =
@@ -23,13 +31,13 @@ NodeId cluster_primary_of(const NodeContext& node, const LogDirectory& directory
   }
   // The first of these is the most likely to win the election.
   for (const Owner& owner : logged == nullptr ? range.leaders : logged->members) {
-    if (takes_cluster_clients(node, owner.id)) {
+    if (may_stand_in(node, owner.id)) {
       return owner.id;
     }
   }
   // Clients refuse a map with a gap, even for the keys of other ranges.
   for (const auto& [id, member] : node.roster.all()) {
-    if (takes_cluster_clients(node, id)) {
+    if (may_stand_in(node, id)) {
       return id;
     }
   }

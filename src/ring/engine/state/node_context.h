@@ -65,6 +65,7 @@ struct NodeContext : NodeRuntime {
     Stamp incarnation{};
     PlaceSet places{};
   } inheritance;
+  bool is_stopping = false;  // See Engine::drain().
   members::Members members;
   LocalState state;
   RecordIndex records;

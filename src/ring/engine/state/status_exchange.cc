@@ -214,7 +214,7 @@ void StatusExchange::exchange(NodeId id) {
   const auto open = open_exchanges_.insert(peer.last_asked_at);
   peer.must_ask_again = false;
   node_.messenger.call(id, compose(id),
-                       [this, id, open, was_stopping = is_stopping_](Status* reply) {
+                       [this, id, open, was_stopping = node_.is_stopping](Status* reply) {
                          open_exchanges_.erase(open);
                          on_exchanged(id, was_stopping, reply);
                          if (node_.status_schedule.review(id)) {
@@ -516,11 +516,11 @@ void StatusExchange::step_departure() {
 }
 
 bool StatusExchange::avoids_leading() const noexcept {
-  return is_stopping_ || is_arriving_ || node_.state.doubt().awaits_refill();
+  return node_.is_stopping || is_arriving_ || node_.state.doubt().awaits_refill();
 }
 
 void StatusExchange::set_stopping(bool is_stopping) {
-  is_stopping_ = is_stopping;
+  node_.is_stopping = is_stopping;
   node_.wake();
   node_.status_schedule.exchange_all();
 }

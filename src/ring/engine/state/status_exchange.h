@@ -55,7 +55,6 @@ class StatusExchange final : public StatusSender {
 
   /// Reports to the peers whether this node is stopping and should lead no more updates.
   void set_stopping(bool is_stopping);
-  bool is_stopping() const noexcept { return is_stopping_; }
   /// Whether the node is stopping, doubts its store, or has just started and some peer has not
   /// connected to it yet.
   bool avoids_leading() const noexcept;
@@ -90,7 +89,6 @@ class StatusExchange final : public StatusSender {
   std::uint64_t saved_roster_hash_ = 0;
   bool has_checked_clock_ = false;
   bool is_arriving_ = true;
-  bool is_stopping_ = false;
   bool is_departure_known_ = false;
 };
 

@@ -26,6 +26,7 @@ std::uint64_t hash_news(NodeStatus status) {
   status.incarnations.clear();
   status.item_bytes_max.reset();
   status.copies.reset();
+  status.load.reset();
   if (status.plans) {
     status.plans->copied_segments = status.plans->store_bytes = status.plans->room_bytes = 0;
     for (SiteLag& site : status.plans->site_lags) {

@@ -451,7 +451,8 @@ class DurableStore final : public ServerStore {
          .is_damaged = figures.is_damaged,
          .has_expiring_keys = has_expiring_keys_,
          .clock_lead_ms = 0,
-         .slow_commit_ms = static_cast<std::uint64_t>(figures.slow_commit_time.count())});
+         .slow_commit_ms = static_cast<std::uint64_t>(figures.slow_commit_time.count()),
+         .is_on_disk = true});
   }
 
   void begin_opening() {

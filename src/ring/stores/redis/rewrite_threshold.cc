@@ -41,6 +41,16 @@ void RewriteThreshold::follow(std::string_view info) {
       1, {}, [this](Replies replies) { on_setting(replies.is_lost ? "" : replies.next()); });
 }
 
+std::uint64_t RewriteThreshold::peak_bytes(std::string_view info) const {
+  const std::uint64_t size = info_number(info, "aof_current_size");
+  const std::uint64_t old_files =
+      std::max({size, 2 * info_number(info, "aof_base_size"), setting_bytes_.value_or(0)});
+  // The new file is smaller than both the old ones and the data in memory. A quarter more covers
+  // the writes during the rewrite, and gives the operator time.
+  const std::uint64_t new_file = std::min(size, info_number(info, "used_memory"));
+  return setting_bytes_ ? old_files + new_file + new_file / 4 : 0;
+}
+
 void RewriteThreshold::on_setting(std::string_view reply) {
   std::vector<std::string_view> words;
   if (!resp::split_words(reply, words) || words.size() != 2) {
@@ -50,6 +60,7 @@ void RewriteThreshold::on_setting(std::string_view reply) {
   const std::uint64_t found = base::leading_number(words[1]);
   const bool is_own =
       found == kRewriteBytesMin || found % kRewriteStepBytes == kRaisedRemainderBytes;
+  setting_bytes_ = is_own ? threshold_bytes_ : found;
   if (!is_own || found == threshold_bytes_) {
     return;
   }

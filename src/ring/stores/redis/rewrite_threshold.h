@@ -34,6 +34,9 @@ class RewriteThreshold {
   }
   /// Takes in a reply to INFO, and sends the new threshold if there is one.
   void follow(std::string_view info);
+  /// Returns the size that the server's files will reach during their next rewrite, or 0 while its
+  /// threshold is unknown.
+  std::uint64_t peak_bytes(std::string_view info) const;
 
  private:
   void on_setting(std::string_view reply);
@@ -42,6 +45,8 @@ class RewriteThreshold {
   std::optional<std::uint64_t> rewrites_;  // The server's count of them.
   std::uint64_t memory_bytes_ = 0;         // As of the last change of `rewrites_`.
   std::uint64_t threshold_bytes_ = 0;      // It is 0 while the server's setting is unknown.
+  std::optional<std::uint64_t>
+      setting_bytes_;  // What the server uses, which may be an operator's value.
 };
 
 }  // namespace kvferry::convergence

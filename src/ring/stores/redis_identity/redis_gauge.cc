@@ -46,6 +46,14 @@ bool RedisGauge::measure(std::string_view info, std::string_view probe) {
     return false;
   }
   rewrite_threshold_.follow(info);
+  if (link_.context.options.is_managed) {
+    const std::string_view valkey = resp::info_field(info, "valkey_version");
+    figures.server = valkey.empty()
+                         ? "Redis " + std::string(resp::info_field(info, "redis_version"))
+                         : "Valkey " + std::string(valkey);
+    figures.disk_peak_bytes = rewrite_threshold_.peak_bytes(info);
+    figures.has_failed_rewrite = resp::info_field(info, "aof_last_bgrewrite_status") == "err";
+  }
   constexpr std::uint64_t kMicrosPerMilli = 1'000;
   const auto unix_ms =
       static_cast<std::int64_t>(info_number(info, "server_time_usec") / kMicrosPerMilli);

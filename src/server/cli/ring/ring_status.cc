@@ -268,6 +268,9 @@ std::string store_problems_text(const convergence::Report& report) {
     text += fmt::format("warning: a backup or a replica's copy would fail, because this node {}\n",
                         base::terminal_safe(report.store.copy_shortage));
   }
+  if (!report.store.disk_warning.empty()) {
+    text += fmt::format("warning: {}\n", base::terminal_safe(report.store.disk_warning));
+  }
   if (!report.store.eviction_policy.empty()) {
     text += fmt::format(
         "warning: this node's server has the maxmemory-policy {}, but a ring over Redis does not "

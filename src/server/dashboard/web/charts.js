@@ -57,6 +57,7 @@ const PANELS = [
   { id: "memory", format: bytes, series: [
     { label: "process", color: "accent", of: (_, stats) => stats.process.resident_memory_bytes },
     { label: "embedded store", color: "violet", isOptional: true, of: (_, stats) => stats.store.bytes },
+    { label: "managed server", color: "warn", isOptional: true, of: (_, { ring_store: store }) => store?.server ? store.bytes : undefined },
     { label: "near caches", color: "good", isOptional: true, of: (_, stats) => stats.near_caches?.bytes }] },
   { id: "evictions", format: count, series: [
     evictionSeries("embedded store", "violet", (stats) => ringStoreOf(stats).isEmbedded ? undefined : stats.store.evictions),

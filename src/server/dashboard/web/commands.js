@@ -16,10 +16,14 @@ function spelling(name) {
   return name.startsWith(REDIS_PREFIX) ? name.slice(REDIS_PREFIX.length).replace("|", " ").toUpperCase() : name;
 }
 
-/** @param {Rates | null} rates */
-export function showCommands(rates) {
+/**
+ * @param {Rates | null} rates
+ * @param {boolean} isRingNode
+ */
+export function showCommands(rates, isRingNode) {
   if (!rates?.commands.length) {
-    render("#commands", note(rates ? "No client has sent a command yet." : "Measuring…"));
+    const idle = isRingNode ? "No client has used this node. The ring's table shows the other nodes." : "No client has sent a command yet.";
+    render("#commands", note(rates ? idle : "Measuring…"));
     return;
   }
   const rows = [...rates.commands].sort((left, right) => right.requests - left.requests || right.total - left.total);

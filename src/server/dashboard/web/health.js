@@ -66,7 +66,7 @@ function problem(tone, title, ...advice) {
  * @param {number} used
  * @param {number} limit Zero means that there is none.
  */
-function isNearLimit(used, limit) {
+export function isNearLimit(used, limit) {
   return limit > 0 && used > USAGE_MAX * limit;
 }
 
@@ -291,6 +291,7 @@ function ringStoreFindings(stats) {
     store.refuses_writes && (!durable || durable.writable && !durable.full) &&
       problem("bad", "This node's store refuses writes.", store.write_refusal),
     store.copy_shortage !== "" && problem("warn", "A backup or a replica's copy would fail.", `This node ${store.copy_shortage}.`),
+    store.disk_warning !== "" && problem("warn", "The ring's volumes may fill up:", `${store.disk_warning}.`),
     !durable && store.evictions === 0 && isNearLimit(store.bytes, store.limit_bytes) &&
       problem("warn", `This node's store uses ${percent(store.bytes / store.limit_bytes)} of its limit.`, "Give it more room, or add nodes."),
   ] : [];

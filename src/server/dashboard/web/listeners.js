@@ -5,7 +5,7 @@ import { count, microseconds } from "./format.js";
 import { failures, muted, note, table } from "./widgets.js";
 
 /** @import { Rates } from "./rates.js" */
-/** @import { Listener } from "./types.js" */
+/** @import { Listener, Ring } from "./types.js" */
 
 /**
  * @param {Listener[]} listeners
@@ -25,4 +25,21 @@ export function showListeners(listeners, rates) {
     { title: "p99", classes: "number detail", cell: (row) => microseconds(ratesOf(row)?.p99Us) },
     { title: "Errors/s", classes: "number", cell: (row) => failures(ratesOf(row)?.errors) },
   ], listeners));
+}
+
+/** @type {Record<string, string>} */
+const PORT_CLIENTS = {
+  listen: "Any client", sentinel_listen: "Sentinel clients", primary_listen: "Their requests", cluster_listen: "Cluster clients",
+};
+
+/**
+ * Lists a ring node's ports, which the table above counts as one listener.
+ * @param {Ring} ring
+ */
+export function showPorts({ ports = {} }) {
+  render("#ports", Object.keys(ports).length > 1 && table([
+    { title: "Port for", classes: "text", cell: ([key]) => PORT_CLIENTS[key] },
+    { title: "Setting", classes: "detail", cell: ([key]) => muted(key) },
+    { title: "Address", cell: ([, address]) => address },
+  ], Object.entries(ports)));
 }

@@ -61,7 +61,7 @@ async function refresh() {
   signOut.hidden = !hasToken();
   showLive(reading.stats, problems);
   extendCharts(rates, reading.stats);
-  showCommands(rates);
+  showCommands(rates, reading.stats.convergence !== undefined);
   showPools(reading.stats, rates);
   showStores(reading.stats);
   showPlacement(reading.stats);

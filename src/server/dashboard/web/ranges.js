@@ -23,8 +23,8 @@ function followersCell({ replicas }) {
  * @returns {Column<RingRange>}
  */
 function nameColumn(isOnlyRange) {
-  return { title: "Range", classes: "unbroken", cell: ({ name }) => isOnlyRange ? "all keys" : name,
-    help: "The keys that have the same owners. Each of several ranges is named by the key hash at which it ends." };
+  return { title: "Range", classes: "unbroken", cell: ({ name, slots }) => slots ? `slots ${slots}` : isOnlyRange ? "all keys" : name,
+    help: "The keys that have the same owners. Each of several ranges is named by its slots, or by the key hash at which it ends." };
 }
 
 /** @type {Column<RingRange>[]} */

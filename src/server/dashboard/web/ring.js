@@ -2,7 +2,8 @@
 
 import { element, render } from "./dom.js";
 import { NO_VALUE, bytes, count, percent, plural, seconds } from "./format.js";
-import { BEHIND_SECONDS_MAX, FAILED_RING_STATES } from "./health.js";
+import { BEHIND_SECONDS_MAX, FAILED_RING_STATES, isNearLimit } from "./health.js";
+import { showPorts } from "./listeners.js";
 import { showRanges } from "./ranges.js";
 import { code, failures, muted, note, stateBadge, table } from "./widgets.js";
 
@@ -50,6 +51,22 @@ function comparedCell({ member }) {
   return ageCell(members.some(({ self, state }) => self && state === "store_down") ? null : member?.synced_age_seconds);
 }
 
+/**
+ * Returns a column for the memory or the disk space of the nodes' stores.
+ * @param {string} title
+ * @param {"memory" | "disk"} kind
+ * @param {string} help
+ * @returns {Column<Row>[]} It is empty if no store uses any.
+ */
+function usageColumn(title, kind, help) {
+  const cell = (/** @type {Row} */ { member }) => {
+    const used = member?.load?.[`${kind}_bytes`];
+    const limit = member?.load?.[`${kind}_limit_bytes`] ?? 0;
+    return [element("span", isNearLimit(used ?? 0, limit) ? "bad" : "", bytes(used)), limit > 0 && muted(` of ${bytes(limit)}`)];
+  };
+  return members.some(({ load }) => load?.[`${kind}_bytes`]) ? [{ title, classes: "number detail", cell, help }] : [];
+}
+
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
   node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
@@ -58,9 +75,12 @@ const COLUMNS = {
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
   share: { title: "Keys owned", classes: "number detail", cell: ({ node }) => node ? percent(node.share_ppm / WHOLE_PPM) : NO_VALUE,
     help: "The nodes of a rack divide all keys among themselves." },
+  requests: { title: "Requests/s", classes: "number", cell: ({ member }) => count(member?.load?.requests_per_second),
+    help: "The requests of the node's own clients." },
+  clients: { title: "Clients", classes: "number detail", cell: ({ member }) => count(member?.load?.clients) },
   behind: { title: "Repaired", classes: "number detail", cell: behindCell,
     help: "Time since the node last compared its keys with all its peers. It is not known while another node does not serve." },
-  compared: { title: "Compared", classes: "number", cell: comparedCell,
+  compared: { title: "Compared", classes: "number detail", cell: comparedCell,
     help: "Time since this node began its last complete repair round with that node." },
   records: { title: "Records", classes: "number detail",
     cell: ({ member }) => count(member && SILENT_STATES.includes(member.state) ? null : member?.records) },
@@ -104,13 +124,18 @@ function lossesNote({ counters, hints }) {
 export function showRing(ring) {
   members = ring.report?.members ?? [];
   showRanges(ring);
+  showPorts(ring);
   if (ring.nodes.length === 0) {
     render("#ring");
     return;
   }
-  const { node, state, address, place, behind, compared, records, hints, missed } = COLUMNS;
+  const { node, state, address, place, behind, compared, records, missed } = COLUMNS;
+  const hints = members.some(({ hint_bytes: size }) => size > 0) ? [COLUMNS.hints] : [];
   const share = ring.nodes.some(({ share_ppm: ppm }) => ppm < WHOLE_PPM) ? [COLUMNS.share] : [];
-  const columns = ring.report ? [node, state, address, ...share, records, hints, compared, behind] : [node, state, place, ...share, missed];
+  const load = [COLUMNS.requests, COLUMNS.clients, ...usageColumn("Memory", "memory", "What the node's store uses, and its limit."),
+    ...usageColumn("Disk", "disk", "The store's files, and the size at which its volume is full.")];
+  const columns = ring.report ? [node, state, address, ...load, ...share, records, ...hints, compared, behind]
+    : [node, state, place, ...share, missed];
   render("#ring",
     table(columns, ringRows(ring)),
     note(`Reads use ${ring.read_consistency} and writes use ${ring.write_consistency}.`,

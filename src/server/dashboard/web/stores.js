@@ -72,7 +72,7 @@ function ringRow(store, stats) {
   const fault = stats.convergence?.state === "store_down" && "down" || durable && durableFault(durable) ||
     store.refuses_writes && "refuses writes" || store.evictions > 0 && "has evicted";
   const figures = durable ? { ...durableRow(durable), kind: `durable, pool ${durable.pool}` } : {
-    kind: servers.map(({ address }) => address).join(", ") || "embedded store",
+    kind: store.server && `managed, ${store.server}` || servers.map(({ address }) => address).join(", ") || "embedded store",
     items: store.items, usedBytes: store.bytes, limitBytes: store.limit_bytes, evictions: failures(store.evictions),
   };
   return { ...figures, name: "Ring store", state: fault ? badge("bad", fault) : badge("good", "serving") };

@@ -78,6 +78,8 @@ export interface RingStore {
   write_refusal: string;
   /** It continues a sentence about the node, and is empty while the store has room for a copy. */
   copy_shortage: string;
+  disk_warning: string;
+  server: string;
 }
 
 export interface Convergence {
@@ -156,7 +158,17 @@ export interface RingNode {
   state: string;
 }
 
+export interface NodeLoad {
+  requests_per_second: number;
+  clients: number;
+  memory_bytes: number;
+  memory_limit_bytes: number;
+  disk_bytes: number;
+  disk_limit_bytes: number;
+}
+
 export interface Member {
+  load: NodeLoad | null;
   name: string;
   address: string;
   self: boolean;
@@ -169,6 +181,7 @@ export interface Member {
 
 export interface RingRange {
   name: string;
+  slots: string;
   leader: string;
   term: number;
   replicas: { name: string; role: string; behind_entries: number | null }[];
@@ -177,6 +190,7 @@ export interface RingRange {
 /** /ring.json */
 export interface Ring {
   nodes: (RingNode & { share_ppm: number; missed_writes: number })[];
+  ports?: Record<string, string>;
   read_consistency?: string;
   write_consistency?: string;
   report?: { members: Member[]; protocol: number; ranges: RingRange[]; counters: Counts; hints: Counts } | null;

@@ -53,6 +53,7 @@ std::string compose_ring_report(const RingService& service) {
   if (plan == nullptr) {
     return "{\"nodes\":[]}\n";
   }
+  service.ask_for_loads();
   const std::optional<convergence::Report> report = service.convergence_report();
   const std::vector<double> shares = plan->whole.ring->shares();
   const ring::MissedWrites missed = service.details().missed;
@@ -61,6 +62,18 @@ std::string compose_ring_report(const RingService& service) {
   out.open('{');
   out.field("read_consistency", name_of(plan->levels.read));
   out.field("write_consistency", name_of(plan->levels.write));
+  out.key("ports");
+  out.open('{');
+  const ring::NodeConfig& node = *service.config();
+  for (const auto& [key, address] :
+       {std::pair("listen", &node.listen), std::pair("sentinel_listen", &node.sentinel_listen),
+        std::pair("primary_listen", &node.primary_listen),
+        std::pair("cluster_listen", &node.cluster_listen)}) {
+    if (address->is_set()) {
+      out.field(key, address->to_string());
+    }
+  }
+  out.close('}');
   out.key("nodes");
   out.open('[');
   for (std::uint32_t index = 0; index < shares.size(); ++index) {

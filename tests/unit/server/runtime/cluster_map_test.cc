@@ -27,11 +27,13 @@ convergence::Report report_with(std::uint64_t border) {
 TEST(ClusterMap, GivesEachSlotToTheOwnerOfItsKeysAndEachLocalNodeOneRole) {
   for (const std::uint64_t border : {5U << 18U, (5U << 18U) + 1, (6U << 18U) - 1}) {
     const auto nodes = ClusterMap().review(report_with(border), {})->nodes({});
-    ASSERT_EQ(nodes.size(), 3U);
+    ASSERT_EQ(nodes.size(), 4U);
     EXPECT_EQ(nodes[0].slots, (std::vector<front::SlotRun>{{0, 5}}));
     EXPECT_EQ(nodes[1].slots, (std::vector<front::SlotRun>{{6, 16383}}));
     EXPECT_FALSE(nodes[1].primary);
     EXPECT_EQ(nodes[2].primary, 1U);
+    EXPECT_FALSE(nodes[2].is_failed);
+    EXPECT_TRUE(nodes[3].is_failed);
   }
 }
 
@@ -41,10 +43,10 @@ TEST(ClusterMap, RedirectsOnlyOnceTheMapHasStayedTheSameForAWhile) {
   base::SteadyTime now;
   for (const std::string primary : {"a", "b"}) {
     report.cluster_ranges[0].primary = primary;
-    EXPECT_EQ(map.review(report, now)->redirect_for(0), nullptr);
+    EXPECT_EQ(map.review(report, now)->redirect_for(0, false), nullptr);
     now += kRedirectPause;
     EXPECT_EQ(map.review(report, now - base::Millis(1)), nullptr);
-    EXPECT_EQ(map.review(report, now)->redirect_for(0)->host, primary);
+    EXPECT_EQ(map.review(report, now)->redirect_for(0, false)->host, primary);
     EXPECT_EQ(map.review(report, now), nullptr);
   }
 }

@@ -44,14 +44,17 @@ ClusterFace::ClusterFace(const std::vector<std::string>& addresses) {
   }
 }
 
-ClusterFace::ClusterFace(std::vector<ClusterNode> nodes, bool redirects)
-    : nodes_(std::move(nodes)), node_by_slot_(redirects ? kClusterSlots : 0) {
+ClusterFace::ClusterFace(std::vector<ClusterNode> nodes, Redirects redirects, Offset offset)
+    : nodes_(std::move(nodes)),
+      node_by_slot_(kClusterSlots),
+      redirects_(redirects),
+      offset_(std::move(offset)) {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     if (nodes_[i].is_self) {
       own_primary_ = nodes_[i].primary;
     }
     for (const SlotRun& run : nodes_[i].slots) {
-      for (std::uint32_t slot = run.first; redirects && slot <= run.last; ++slot) {
+      for (std::uint32_t slot = run.first; slot <= run.last; ++slot) {
         node_by_slot_[slot] = static_cast<std::uint16_t>(i);
       }
     }

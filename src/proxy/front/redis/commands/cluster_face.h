@@ -11,8 +11,10 @@
 // Threads:   It is immutable, so any thread may read it.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -36,7 +38,8 @@ struct ClusterNode {
   std::string id;  // 40 hexadecimal digits that depend only on the address.
   std::vector<SlotRun> slots{};
   std::optional<std::size_t> primary{};  // The index of the node whose replica it is.
-  bool is_self = false;                  // Only a ring knows this.
+  bool is_self = false;                  // Only a ring knows these two.
+  bool is_failed = false;                // It is a replica that is down, or about to stop.
 
   friend bool operator==(const ClusterNode&, const ClusterNode&) = default;
 };
@@ -49,14 +52,23 @@ class ClusterFace {
   /// `addresses` have the form that make_cluster_node() takes. If there are none, each client sees
   /// one node: the address to which it has connected.
   explicit ClusterFace(const std::vector<std::string>& addresses);
-  /// The slots of `nodes` must cover each slot once.
-  ClusterFace(std::vector<ClusterNode> nodes, bool redirects);
+  /// What a node of a ring does with a request for another node's slot.
+  enum class Redirects : std::uint8_t { Never, UnlessReadOnly, Always };
+  using Offset = std::shared_ptr<const std::atomic<std::uint64_t>>;
+  /// The slots of `nodes` must cover each slot once. `offset` follows the node's logs.
+  ClusterFace(std::vector<ClusterNode> nodes, Redirects redirects, Offset offset);
 
-  /// Returns the node to which a request for `slot` must go, or null if this one serves it.
-  const ClusterNode* redirect_for(std::uint16_t slot) const {
-    const ClusterNode* const node = node_by_slot_.empty() ? nullptr : &nodes_[node_by_slot_[slot]];
-    return node == nullptr || node->is_self ? nullptr : node;
+  bool is_primary_of(std::uint16_t slot) const {
+    return node_by_slot_.empty() || nodes_[node_by_slot_[slot]].is_self;
   }
+  /// Returns the node to which a request for `slot` must go, or null if this one serves it.
+  /// `is_read_only` means a read of a client that has sent READONLY.
+  const ClusterNode* redirect_for(std::uint16_t slot, bool is_read_only) const {
+    const bool redirects =
+        redirects_ > (is_read_only ? Redirects::UnlessReadOnly : Redirects::Never);
+    return redirects && !is_primary_of(slot) ? &nodes_[node_by_slot_[slot]] : nullptr;
+  }
+  std::uint64_t replication_offset() const { return offset_ == nullptr ? 0 : offset_->load(); }
   /// Returns null unless this node is a replica.
   const ClusterNode* own_primary() const { return own_primary_ ? &nodes_[*own_primary_] : nullptr; }
 
@@ -65,7 +77,9 @@ class ClusterFace {
 
  private:
   std::vector<ClusterNode> nodes_;
-  std::vector<std::uint16_t> node_by_slot_;  // Empty unless clients are redirected.
+  std::vector<std::uint16_t> node_by_slot_;  // Empty unless a ring has assigned the slots.
+  Redirects redirects_ = Redirects::Never;
+  Offset offset_;
   std::optional<std::size_t> own_primary_;
 };
 

@@ -59,9 +59,12 @@ std::vector<std::size_t> shard_of(const std::vector<ClusterNode>& nodes, std::si
 /// Returns a line of CLUSTER NODES without its end.
 std::string node_line(const std::vector<ClusterNode>& nodes, std::size_t index, std::size_t self) {
   const ClusterNode& node = nodes[index];
-  std::string line = fmt::format("{} {}:{}@{} {}{} 0 0 1 connected", node.id, node.host, node.port,
-                                 node.port + kBusPortDistance, index == self ? "myself," : "",
-                                 node.primary ? "slave " + nodes[*node.primary].id : "master -");
+  const std::string_view replica = node.is_failed ? "slave,fail " : "slave ";
+  std::string line =
+      fmt::format("{} {}:{}@{} {}{} 0 0 1 {}connected", node.id, node.host, node.port,
+                  node.port + kBusPortDistance, index == self ? "myself," : "",
+                  node.primary ? std::string(replica) + nodes[*node.primary].id : "master -",
+                  node.is_failed ? "dis" : "");
   for (const SlotRun& run : node.slots) {
     line += fmt::format(" {}-{}", run.first, run.last);
   }
@@ -83,7 +86,7 @@ void write_shard_node(const ClusterNode& node, ReplyWriter& reply) {
   reply.bulk("replication-offset");
   reply.integer(0);
   reply.bulk("health");
-  reply.bulk("online");
+  reply.bulk(node.is_failed ? "fail" : "online");
 }
 
 void write_shard(const std::vector<ClusterNode>& nodes, std::size_t primary, ReplyWriter& reply) {
@@ -193,10 +196,13 @@ void cluster_shards(const CommandContext& context, CommandArgs /*args*/, ReplyWr
 }
 
 void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
-  const std::vector<ClusterNode> nodes = nodes_for(context, reply);
+  std::vector<ClusterNode> nodes = nodes_for(context, reply);
   if (nodes.empty()) {
     return;
   }
+  // As in Redis, this reply omits failed replicas. The primaries come first, and keep their
+  // indices.
+  std::erase_if(nodes, [](const ClusterNode& node) { return node.is_failed; });
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::size_t> primaries;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     for (const SlotRun& run : nodes[i].slots) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/printable.h"
 #include "core/protocol/redis_commands/command_help.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_replies.h"
@@ -15,6 +16,7 @@
 #include "proxy/front/redis/commands/resp_config_get.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/commands/resp_info_command.h"
+#include "proxy/front/redis/console.h"
 #include "proxy/front/redis/redis_host.h"
 
 namespace kvferry::front {
@@ -80,6 +82,25 @@ std::string to_lower_case(std::string_view word) {
   return text;
 }
 
+constexpr std::size_t kEventClassesMax = 32;
+
+/// Some programs ignore this refusal, and then wait for notifications that never come.
+void warn_of_refused_events(const CommandContext& context, const RedisHost::Settings& changes,
+                            std::string_view error) {
+  for (const auto& [name, value] : changes) {
+    if (name == "notify-keyspace-events" && context.options.store_db_base && !error.empty() &&
+        !context.worker.console->has_logged_events.exchange(true)) {
+      context.worker.redis_host->warn(
+          context.connection.local_address(),
+          fmt::format("a client's CONFIG SET of notify-keyspace-events was refused, so it may miss "
+                      "changes; "
+                      "add the line 'notify-keyspace-events {}' to every node's managed_config or "
+                      "redis.conf",
+                      base::printable(value.substr(0, kEventClassesMax))));
+    }
+  }
+}
+
 void config_set(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   if (args.size() % 2 != 0 || context.worker.redis_host == nullptr) {
     reply.error("ERR syntax error");
@@ -97,6 +118,7 @@ void config_set(const CommandContext& context, CommandArgs args, ReplyWriter& re
     changes.emplace_back(std::move(name), args[i + 1]);
   }
   const std::string error = context.worker.redis_host->change_settings(context.options, changes);
+  warn_of_refused_events(context, changes, error);
   if (error.empty()) {
     reply.simple("OK");
   } else {

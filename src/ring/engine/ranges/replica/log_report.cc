@@ -17,9 +17,15 @@ RangeReport report_range(const NodeContext& node, const LogDirectory& directory,
   using Role = RangeReplicaReport::Role;
   const RangeStatus* const led = directory.leader_status_of(range);
   RangeReport report{.name = name_of(range.range->places), .is_own = range.range->is_own};
+  if (node.layout().ring().options().hash == ring::KeyHash::ClusterSlot) {
+    for (const auto& [first, last] : slots_of(range.range->places)) {
+      report.slots += fmt::format("{}{}-{}", report.slots.empty() ? "" : ", ", first, last);
+    }
+  }
   std::vector<std::uint64_t> lags;
   if (led != nullptr) {
     const RangeReplica* const own = logs.find(led->config.ballot);
+    report.own_entries = own == nullptr ? 0 : own->log().hard_state().position.sequence.value;
     lags = own != nullptr && led->leader == node.self() ? own->log().lags() : led->lags;
     report.term = led->term;
   }

@@ -311,7 +311,7 @@ void RangeReplica::review() {
   is_forced_ = needs_full_stores();
   executor_.set_restates_dumps(have_equal_formats());
   log_.set_trust(trust());
-  log_.set_stopping(status_exchange_.is_stopping());
+  log_.set_stopping(node_.is_stopping);
   log_.set_may_lead(!status_exchange_.avoids_leading() && node_.state.is_full() == is_forced_ &&
                     !may_miss_unordered_writes() && !node_.clock_watch.has_just_stepped());
   continue_copy();
