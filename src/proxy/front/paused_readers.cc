@@ -17,7 +17,7 @@ bool PausedReaders::is_memory_short() const {
 }
 
 void PausedReaders::review() {
-  if (!timer_.is_armed() && is_memory_short()) {
+  if (!timer_.is_armed() && service_.options().closes_paused_readers && is_memory_short()) {
     context_.loop.timers().arm(timer_, context_.loop.now() + kPausedReaderInterval);
   }
 }

@@ -153,6 +153,8 @@ struct ServiceOptions {
   std::size_t reply_buffer_bytes = kStashWindowBytes;
   /// A client that blocks a backend link by not reading is closed after this time.
   base::Millis stall_timeout{10000};
+  /// See PausedReaders. A pool of servers needs none, because it can pause or refuse each reply.
+  bool closes_paused_readers = true;
   /// The time allowed for the next kBodyProgressBytes of a streamed value. It also limits the wait
   /// for the next bytes of another large request, and of any request during a drain.
   base::Millis body_timeout{30000};

@@ -197,6 +197,7 @@ front::ServiceOptions service_options(const config::Model& model, const config::
                                 .pubsub = limit_of(pool.client_output_limits.pubsub)};
   options.has_keepalive = pool.options.tcpkeepalive;
   options.stall_timeout = pool.options.slow_client_timeout;
+  options.closes_paused_readers = is_store || pool.is_ring() || is_memcached_proxy(model, listener);
   options.body_timeout = pool.options.body_timeout;
   options.reply_buffer_bytes = pool.options.reply_buffer;
   options.max_age = pool.client_max_age;
