@@ -10,7 +10,8 @@ namespace {
 /// The nodes 4 to 6 are in the other datacenter.
 class LogSites : public ::testing::Test {
  protected:
-  LogSites() {
+  explicit LogSites(const Tuning& tuning = {})
+      : rig_(rig::replicas(6), {.remote_members = 3, .tuning = tuning}) {
     rig_.campaign(1);
     rig_.run(200);
     rig_.node(1).relayed.clear();
@@ -22,7 +23,35 @@ class LogSites : public ::testing::Test {
     return rig_.sent<Receipt>(id, rig::kCoordinator).size();
   }
 
-  rig::Rig rig_{rig::replicas(6), {.remote_members = 3}};
+  rig::Rig rig_;
+};
+
+/// A window holds four writes, and a message two.
+class LogSiteLimits : public LogSites {
+ protected:
+  static constexpr std::size_t kWriteBytes = 10'000;
+  static constexpr Sequence kWrites = 20;
+
+  static Tuning small_limits() {
+    Tuning tuning;
+    tuning.window_bytes_max = 4 * kWriteBytes;
+    tuning.work_bytes_max = 2 * kWriteBytes;
+    return tuning;
+  }
+  LogSiteLimits() : LogSites(small_limits()) {}
+
+  void write_all() {
+    for (Sequence number = 1; number <= kWrites; ++number) {
+      rig_.submit(1, number, std::string(kWriteBytes, 'w'));
+    }
+    rig_.run(200);
+  }
+  Sequence writes_sent_to(NodeId id) const {
+    const auto last = rig_.last_sent<Append>(1, id);
+    return last.entries.empty() ? 0 : last.entries.back().position.sequence - start_;
+  }
+
+  Sequence start_ = rig_.node(1).stored.position.sequence;
 };
 
 TEST_F(LogSites, AnEntryCrossesTheLinkOnce) {
@@ -40,6 +69,42 @@ TEST_F(LogSites, TheRelayChangesOnlyIfItAloneIsSilent) {
   rig_.isolate(4);
   rig_.run(600);
   EXPECT_NE(rig_.replica(1).sites().front().relay(), 4U);
+}
+
+TEST_F(LogSites, TheRelayStaysThroughABrokenLinkAlthoughAnotherWasHeardLater) {
+  rig_.drops = [](const rig::Envelope& envelope) { return envelope.from == 4; };
+  const std::size_t heard = rig_.sent<Progress>(5, 1).size();
+  submit_remotely();
+  rig_.run(100);
+  ASSERT_GT(rig_.sent<Progress>(5, 1).size(), heard);
+  rig_.drops = [](const rig::Envelope& envelope) { return envelope.from >= 4; };
+  rig_.run(2'000);
+  EXPECT_EQ(rig_.replica(1).sites().front().relay(), 4U);
+}
+
+TEST_F(LogSiteLimits, ASiteThatStoresNothingGetsOneWindow) {
+  rig_.node(4).is_stalled = rig_.node(5).is_stalled = rig_.node(6).is_stalled = true;
+  write_all();
+  EXPECT_EQ(writes_sent_to(4), 4U);
+}
+
+TEST_F(LogSiteLimits, AStalledFollowerGetsTwoWindowsAndHoldsUpNoOther) {
+  rig_.node(6).is_stalled = true;
+  write_all();
+  EXPECT_EQ(writes_sent_to(5), kWrites);
+  EXPECT_GE(writes_sent_to(6), 8U);
+  EXPECT_LE(writes_sent_to(6), 9U);  // The last message may cross the limit.
+}
+
+TEST_F(LogSiteLimits, ABacklogCrossesTheLinkInMessagesOfOneWork) {
+  rig_.drops = [](const rig::Envelope& each) { return each.to >= 4 && rig::is_append(each); };
+  write_all();
+  rig_.drops = nullptr;
+  rig_.run(2'000);
+  EXPECT_EQ(rig_.node(4).stored.position, rig_.node(1).stored.position);
+  for (const Append& append : rig_.sent<Append>(1, 4)) {
+    EXPECT_LE(append.entries.size(), 2U);
+  }
 }
 
 TEST_F(LogSites, TheLagIsThatOfAMajority) {
