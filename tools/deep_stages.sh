@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The stages of `./test --all` for sanitizers, upgrades and fuzzers. ./test sources this file, and supplies the other functions.
+# The stages of `./test --all` for slow tests, scenarios, sanitizers, upgrades and fuzzers. ./test sources this file, and supplies the other functions.
 
 # Sanitizers end the program at the first finding, with a status that no test takes for success.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_string_checks=1}
@@ -53,6 +53,15 @@ sanitized_system_tests() {
 sanitized_large_values() {
   [[ $(selected_files) == *"$large_values"* ]] || { echo "Skipped, because these tests are not in quarter $quarter."; return; }
   prepare_sanitizer "$1" && only_large_values system_tests "$1" "${wrapper[@]}"
+}
+
+# The large values and copies have stages of their own.
+slow_tests() { build release && PYTEST_ADDOPTS="-m slow" without_large_values long_system_tests; }
+
+# Each week has seeds of its own.
+scenarios_per_week=60
+play_scenarios() {
+  build release && tests/scenarios/play $(($(date +%s) / (7 * 86400) * scenarios_per_week)) --count $scenarios_per_week
 }
 
 upgrade_tests() {

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [asan, tsan, upgrades, fuzz]
+        stage: [asan, tsan, upgrades, fuzz, slow, scenarios]
     runs-on: ubuntu-latest
     timeout-minutes: 180
     container:

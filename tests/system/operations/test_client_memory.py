@@ -1,62 +1,15 @@
 """A crowd fills everything that holds memory for a client, in every role. The process stays small, and serves a bystander."""
 
-import contextlib
-import dataclasses
-import json
-import select
-from typing import Callable
-
 import pytest
 
 from support.converging_ring import ConvergingRing, Strings
-from support.kvferry import pool
-from support.lua_routes import FUNCTION, RUN, pool_of
+from support.crowds import HOLDERS, LIMIT_MIB, PAGE, ROLES, UNCOUNTED_MIB, config_of, fill
 from support.ports import free_port
 from support.process import IS_SANITIZED, wait_for, wait_idle
-from support.redis import RedisWire, request
-from support.wire import Wire, storage
+from support.redis import RedisWire
+from support.wire import Wire
 
-MIB = 1 << 20
-LIMIT_MIB, CLIENTS = 64, 40
-PROCESS = "kvferry: {workers: 1, memory_limit: %dmb, store: {memory: 16mb}%%s}\n" % LIMIT_MIB
-PAGE = b"p" * 900_000
-UNCOUNTED_MIB = 32  # What the manual adds to the limits.
-TRACKED_KEYS = 10_000
-QUIET_SECONDS = 0.3
-
-
-def names(client: int, batch: int, size: int) -> list:
-    return [b"{%d}:%d:%d:".ljust(size, b"n") % (client, batch, number) for number in range(100)]
-
-
-@dataclasses.dataclass(frozen=True)
-class Holder:
-    """`fill` returns what the client of that number sends. Forty of them would take several times the memory limit."""
-
-    protocol: str
-    fill: Callable[[int], bytes]
-    reads: bool = False
-    named_limit_mib: int = 0  # For memory that has a limit of its own.
-
-
-HOLDERS = {
-    "input": Holder("redis", lambda _: request("MSET", *[b"k", b"v" * 1000] * 4000)[:-10]),
-    "long get": Holder("memcached", lambda _: b"get" + b" key" * 1_000_000),
-    "uploads": Holder("memcached", lambda _: storage("set", "page", PAGE)[:-10]),
-    "Redis uploads": Holder("redis", lambda _: request("SET", "page", PAGE)[:-10]),
-    "transactions": Holder("redis", lambda _: request("MULTI") + request("SET", "row", b"v" * 4000) * 1000, reads=True),
-    "watches": Holder("redis", lambda me: b"".join(request("WATCH", *names(me, batch, 400)) for batch in range(60)), reads=True),
-    "subscriptions": Holder("redis", lambda me: b"".join(request("SUBSCRIBE", *names(me, batch, 400)) for batch in range(60)),
-                            reads=True),
-    "tracked keys": Holder("redis", lambda me: request("HELLO", 3) + request("CLIENT", "TRACKING", "ON") + b"".join(
-        request("MGET", *names(me, batch, 1000)) for batch in range(30)), reads=True, named_limit_mib=4),
-    "scripts": Holder("redis", lambda me: b"".join(request("SCRIPT", "LOAD", b"return %d --%d" % (me, number) + b"-" * 30_000)
-                                                   for number in range(100)), reads=True, named_limit_mib=16),
-    "replies": Holder("memcached", lambda _: b"get page\r\n" * 20),
-    "Redis replies": Holder("redis", lambda _: request("GET", "page") * 20),
-}
-ROLES = {"cache": ("redis", "memcached"), "durable": ("redis", "memcached"), "pool": ("redis", "memcached"),
-         "route": ("redis", "memcached"), "lua": ("memcached",), "ring": ("redis", "memcached")}
+CLIENTS = 40
 
 
 @pytest.fixture(name="start")
@@ -71,45 +24,11 @@ def fixture_start(tmp_path, io, cleanup, kvferry, memcached, redis_server):
             for node in ring.nodes:
                 ring.start(node)
             return ring.wait_serving().nodes[0].server, ring.nodes[0].client_port
-        spelled, port = "memcache" if protocol == "memcached" else "redis", free_port()
-        keys = {"tracking_table_keys": TRACKED_KEYS} if protocol == "redis" else {}
-        if role in ("cache", "durable"):
-            keys = {"durable": str(tmp_path / "data")} if role == "durable" else {}
-            text = PROCESS % "" + "main: " + json.dumps(
-                {"protocol": "store", "listen": {"address": "127.0.0.1:%d" % port, "protocol": spelled}, **keys})
-        else:
-            server = (memcached if protocol == "memcached" else redis_server)()
-            (tmp_path / "routes.lua").write_text(FUNCTION % (pool_of(server.port, "readtimeout = 60"), RUN))
-            text = PROCESS % {
-                "pool": "",
-                "route": ", routes: [{listen: '127.0.0.1:%d', protocol: %s, default: {failover: {children: [main, main]}}}]"
-                         % (port, spelled),
-                "lua": ", lua: {file: '%s', listen: '127.0.0.1:%d'}" % (tmp_path / "routes.lua", port)}[role]
-            text += pool("main", [server.port], port if role == "pool" else 0, protocol=spelled, timeout="60s", **keys)
-        return kvferry(text, ports=[port]), port
+        port, backend = free_port(), None
+        if role not in ("cache", "durable"):
+            backend = "127.0.0.1", (memcached if protocol == "memcached" else redis_server)().port
+        return kvferry(config_of(tmp_path, role, protocol, port, backend), ports=[port]), port
     return start
-
-
-def fill(crowd: list, holder: Holder, between: Callable[[], None]):
-    """Sends a part for each client in turn, until the server takes no more. A client may be closed or made to wait."""
-    unsent = {client.socket: memoryview(holder.fill(number)) for number, client in enumerate(crowd)}
-    readers = set(unsent) if holder.reads else set()
-    for each in unsent:
-        each.setblocking(False)
-    while any(ready := select.select(readers, unsent, [], QUIET_SECONDS if readers or unsent else 0)):
-        for each in ready[0]:
-            with contextlib.suppress(ConnectionError):
-                if each.recv(MIB):
-                    continue
-            readers.remove(each)
-        for each in ready[1]:
-            try:
-                unsent[each] = unsent[each][each.send(unsent[each][:MIB // 8]):]
-            except ConnectionError:
-                unsent[each] = b""
-            if not unsent[each]:
-                del unsent[each]
-        between()
 
 
 @pytest.mark.parametrize("role,name", [(role, name) for role in ROLES for name, holder in HOLDERS.items()

@@ -1,0 +1,125 @@
+"""The rules that judge every ring, beside the patterns' checks of their results and the clients' checks of errors."""
+
+import contextlib
+import hashlib
+import os
+import time
+
+from scenarios.connection import Connection
+from scenarios.ring import MIB
+from support.backlog import figure, temporary_keys
+from support.converging_ring import name_of
+from support.faulty_ring import HANDOVER_SECONDS
+from support.steady_load import ATTEMPTS
+
+UNCOUNTED_BYTES = 32 * MIB
+DURABLE_BYTES = 128 * MIB  # The default of durable_memory.
+VOLUME_BYTES_MIN = 200_000_000
+PAGE_KEYS, PAGE_BYTES = 2000, 8 * MIB
+
+
+def _leadership(ring) -> tuple:
+    """Returns the terms of all logs, and the nodes that say that they are copying."""
+    logs = [(name_of(node), each) for node in ring.running() for each in ring.report(node)["ranges"] if each["own"]]
+    return ([(name, log["term"]) for name, log in logs],
+            [name for name, log in logs for each in log["replicas"] if (each["name"], each["role"]) == (name, "copying")])
+
+
+def check_calm(ring):
+    """The load alone causes no election and no copy. A busy machine can cause one, but not in each attempt."""
+    for _ in range(ATTEMPTS + 1):  # The first may see the handover to the preferred leader.
+        calm = seen = _leadership(ring.wait_healthy())[0], []
+        end = time.monotonic() + HANDOVER_SECONDS
+        while seen == calm and time.monotonic() < end:
+            time.sleep(0.2)
+            seen = _leadership(ring)
+        if seen == calm:
+            return
+    raise AssertionError("the ring keeps electing or copying without an event: terms %s, then %s; copying: %s" % (calm[0], *seen))
+
+
+def _disk_bytes(node) -> int:
+    total = 0
+    for folder, _, names in os.walk(node.data):
+        for name in names:
+            with contextlib.suppress(OSError):
+                total += os.stat(os.path.join(folder, name)).st_blocks * 512
+    return total
+
+
+def _check_size(node, what: str, size: int, limit: int):
+    assert size <= limit, "%s: %s is %d MiB, but the manual plans %d MiB" % (name_of(node), what, size // MIB, limit // MIB)
+
+
+def _store_bytes(ring) -> int:
+    return UNCOUNTED_BYTES + {"memory": 2 * ring.maxmemory, "durable": DURABLE_BYTES}.get(ring.kind, 0)
+
+
+def check_sizes(ring):
+    for node in ring.running():
+        _check_size(node, "its peak", node.server.process.peak_rss_kb() << 10, ring.memory_limit + _store_bytes(ring))
+        if ring.kind == "managed":
+            peak = figure(node, "used_memory_peak")
+            _check_size(node, "the peak of its server", peak, ring.maxmemory * 9 // 8 + ring.copy_room + 64 * MIB)
+            _check_size(node, "its directory", _disk_bytes(node), max(VOLUME_BYTES_MIN, 4 * peak))
+
+
+def check_returned(ring):
+    """An idle node keeps no temporary key and no raised limit, and no more memory than its log's tail."""
+    for node in ring.running():
+        limit = ring.memory_limit // 4 + _store_bytes(ring)
+        ring.wait(lambda: node.server.process.rss_kb() << 10 <= limit, "%s returns its memory" % name_of(node))
+        if node.store:
+            ring.wait(lambda: not temporary_keys(node), "%s has no temporary key" % name_of(node))
+            ring.wait(lambda: figure(node, "maxmemory") == ring.maxmemory, "%s has its configured limit" % name_of(node))
+
+
+def _connect(ring, node) -> Connection:
+    """Reaches the node's server, or else the replicas of its rack."""
+    return Connection(node.store.client(seconds=ring.patience_seconds) if node.store else ring.client(node, "DC_ONE"))
+
+
+def _keys(ring, node) -> set:
+    keys, cursor = set(), None
+    with _connect(ring, node) as store:
+        while cursor != b"0":
+            cursor, page = store.ask("SCAN", cursor or 0, "COUNT", PAGE_KEYS)
+            keys.update(page)
+    return keys
+
+
+def _digests(ring, node, keys: list) -> list:
+    """Has None for an absent key."""
+    size = min(PAGE_KEYS, PAGE_BYTES // max([use.item_bytes for use in ring.settings.uses], default=1))
+    found = []
+    with _connect(ring, node) as store:
+        for page in (keys[first:first + size] for first in range(0, len(keys), size)):
+            if node.store:
+                found += (digest.strip(b"0") or None for digest in store.ask("DEBUG", "DIGEST-VALUE", *page))
+            else:
+                found += (value and hashlib.sha1(value).digest() for value in store.ask("MGET", *page))
+        if node.store and b"{stream}" in keys and found[index := keys.index(b"{stream}")]:
+            found[index] = repr([found[index], store.ask("XINFO", "GROUPS", "{stream}")[0][:8],
+                                 store.ask("XPENDING", "{stream}", "workers")])
+    return found
+
+
+def check_equal(ring):
+    """Each rack holds each key once, with the same value. Keys that expire meanwhile differ only for a moment."""
+    racks = {}
+    for node in ring.running():
+        rack = racks.setdefault((node.datacenter, node.rack), [])
+        rack += [node] * bool(node.store or not rack)
+    keys = list(set().union(*(_keys(ring, node) for rack in racks.values() for node in rack)))
+
+    def are_equal() -> bool:
+        columns = [[tuple(filter(None, digests)) for digests in zip(*(_digests(ring, node, keys) for node in rack))]
+                   for rack in racks.values()]
+        keys[:] = [key for key, *row in zip(keys, *columns) if len(set(row)) > 1 or len(row[0]) > 1]
+        return not keys
+
+    try:
+        ring.wait(are_equal, "all racks hold the same data")
+    except AssertionError as failure:
+        failure.add_note("%d keys differ, among them %s" % (len(keys), keys[:5]))
+        raise

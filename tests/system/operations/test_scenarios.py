@@ -1,0 +1,50 @@
+"""The scenarios of tests/scenarios draw what they promise, and their patterns notice a loss."""
+
+import random
+import types
+from contextlib import closing
+
+import pytest
+
+from scenarios.client import Client
+from scenarios.patterns import PATTERNS
+from scenarios.plan import NAMES, RingPlan, Use, draw
+from support.redis import RedisWire
+from support.ring_shapes import SHAPES
+
+STEPS, CLIENTS = 100, 2
+# These patterns keep no data for an audit, so their steps must notice.
+CHECKED_IN_STEPS = {"limiter"}
+WITHOUT_LASTING_DATA = {"locks", "messages"}
+
+
+class Node:
+    datacenter, rack, token, is_struck, strikes = "dc1", "a", 0, False, 0
+
+
+def test_the_seeds_reach_every_shape_pattern_and_event():
+    plans = [draw(seed, 300) for seed in range(500)]
+    rings = [plan for plan in plans if isinstance(plan, RingPlan)]
+    assert plans == [draw(seed, 300) for seed in range(500)]
+    assert {plan.shape for plan in rings} == set(SHAPES)
+    assert {part.name for plan in plans for part in [*plan.events, *getattr(plan, "uses", [])]} == NAMES
+    assert max(use.items * use.item_bytes for plan in rings for use in plan.uses) > 200_000_000
+
+
+@pytest.mark.parametrize("name", PATTERNS)
+def test_a_pattern_passes_on_one_server_and_notices_that_it_was_emptied(redis_server, name):
+    server, node, chance = redis_server(), Node(), random.Random(1)
+    ring = types.SimpleNamespace(running=lambda: [node], client=lambda *_, **_port: RedisWire(server.port, seconds=60))
+    use = Use(name, items=50, item_bytes=100, lifetime_ms=3_600_000, clients=CLIENTS, rate=1000)
+    with closing(PATTERNS[name](use)) as pattern, closing(Client(ring, use, chance)) as client:
+        def work():
+            for number in range(STEPS):
+                pattern.step(client, number % CLIENTS, chance)
+
+        pattern.fill(client)
+        work()
+        pattern.audit(client)
+        client.must("FLUSHALL")
+        if name not in WITHOUT_LASTING_DATA:
+            with pytest.raises(AssertionError):
+                work() if name in CHECKED_IN_STEPS else pattern.audit(client)
