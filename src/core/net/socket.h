@@ -38,7 +38,7 @@ class ListenSocket {
   const Address& address() const noexcept { return address_; }
 
  private:
-  ListenSocket(Fd fd, const Address& address) : fd_(std::move(fd)), address_(address) {}
+  ListenSocket(Fd fd, Address address) : fd_(std::move(fd)), address_(std::move(address)) {}
 
   Fd fd_;
   Address address_;

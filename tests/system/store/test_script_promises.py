@@ -446,7 +446,7 @@ def test_distinct_scripts_do_not_fill_the_memory(store, client):
 @pytest.mark.parametrize("script", ["redis.call('HSET', 'a', 'b', 'c')", "redis.call('LPUSH', 'a', 'b')",
                                     "return redis.pcall('ZADD', 'a', 1, 'b')", "cmsgpack.pack(1)", "struct.pack('b', 1)"])
 def test_an_error_says_what_has_a_missing_command_or_library(client, script):
-    assert "ring init --store %s" % ("managed" if "redis." in script else "redis") in error_of(client, script)
+    assert "ring init --store managed" in error_of(client, script)
 
 
 def test_an_error_says_what_has_functions(client):

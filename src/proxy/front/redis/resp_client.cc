@@ -16,6 +16,15 @@
 #include "proxy/front/redis/tracking/resp_tracking.h"
 
 namespace kvferry::front {
+namespace {
+
+/// Returns `part` with other bytes, unless they are empty.
+call::ReplyPart with_bytes(call::ReplyPart part, std::string_view bytes) {
+  part.bytes = bytes.empty() ? part.bytes : bytes;
+  return part;
+}
+
+}  // namespace
 
 using call::Call;
 using call::Flow;
@@ -338,9 +347,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   if (options().is_cluster_port && part.is_first) [[unlikely]] {
     const std::string own = own_subscriber_counts(redis::command(call.redis_command), part.bytes,
                                                   *options().cluster, *worker().redis_host);
-    call::ReplyPart corrected = part;
-    corrected.bytes = own.empty() ? part.bytes : own;
-    return session_.replies_.take(call, corrected);
+    return session_.replies_.take(call, with_bytes(part, own));
   }
   return session_.replies_.take(call, part);
 }

@@ -173,15 +173,15 @@ void ScriptWorker::resolve(const std::string& host, std::uint16_t port,
     return;  // The answer goes to every backend with this host and port.
   }
   if (name.on_address == nullptr) {
+    const auto take = [this, host, port, alive = is_alive_](const auto& address) {
+      if (*alive && names_.contains({host, port})) {
+        names_.at({host, port}).is_asked = false;
+        backends_->on_resolved(host, port, address);
+      }
+    };
     name.on_address = std::make_shared<ScriptShared::OnAddress>(
-        [this, host, port, mailbox = setup_.loop.mailbox(),
-         alive = is_alive_](const auto& address) {
-          mailbox->post([this, host, port, address, alive] {
-            if (*alive && names_.contains({host, port})) {
-              names_.at({host, port}).is_asked = false;
-              backends_->on_resolved(host, port, address);
-            }
-          });
+        [take, mailbox = setup_.loop.mailbox()](const auto& address) {
+          mailbox->post([take, address] { take(address); });
         });
   }
   setup_.shared.resolve(host, port, tls, name.on_address);
