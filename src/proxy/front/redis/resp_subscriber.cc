@@ -34,6 +34,14 @@ std::size_t subscription_bytes(std::string_view name) {
   return kEntryBytes + kNameCopies * name.size();
 }
 
+std::size_t subscription_bytes(std::span<const std::string_view> names) {
+  std::size_t bytes = 0;
+  for (const std::string_view name : names) {
+    bytes += subscription_bytes(name);
+  }
+  return bytes;
+}
+
 /// Returns the prefix that all channels matched by `name` share.
 std::string_view beginning_of(ChannelKind kind, std::string_view name) {
   return kind == ChannelKind::Pattern ? name.substr(0, name.find_first_of("*?[\\")) : name;
@@ -172,6 +180,7 @@ RespSubscriber::RespSubscriber(Session& session, RespClient& client)
     : session_(session),
       client_(client),
       charge_(client.worker().budget),
+      awaited_charge_(client.worker().budget),
       version_(client.version()) {}
 
 RespSubscriber::~RespSubscriber() {
@@ -187,11 +196,7 @@ void RespSubscriber::publish_counts() const {
 }
 
 bool RespSubscriber::has_room_for(Names names) const {
-  std::size_t bytes = 0;
-  for (const std::string_view name : names) {
-    bytes += subscription_bytes(name);
-  }
-  return !client_.worker().budget.is_exhausted() && charge_.may_add(bytes);
+  return !client_.worker().budget.is_exhausted() && charge_.may_add(subscription_bytes(names));
 }
 
 void RespSubscriber::recharge(std::string_view name) {
@@ -266,6 +271,7 @@ bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& targ
   parts_ = std::move(parts);
   kind_ = kind;
   is_waiting_ = true;
+  awaited_charge_.set(subscription_bytes(names));
   ask_next();
   if (is_waiting_) {
     session_.hold(Session::kHub);
@@ -295,6 +301,7 @@ void RespSubscriber::ask_next() {
 }
 
 void RespSubscriber::on_joined(const call::Channel& channel) {
+  awaited_charge_.remove(subscription_bytes(channel.name));
   recharge(channel.name);
   ReplyWriter writer(version_, joined_);
   writer.push(3);
@@ -310,6 +317,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   }
   parts_.clear();
   is_waiting_ = false;
+  awaited_charge_.set(0);
   // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
   text.append(error);

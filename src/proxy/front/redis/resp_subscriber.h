@@ -87,7 +87,8 @@ class RespSubscriber final {
   std::vector<std::unique_ptr<Ear>> ears_;
   std::unique_ptr<NotificationEar> notification_ear_;
   base::SteppedCharge charge_;
-  std::size_t charged_count_ = 0;  // The subscriptions that `charge_` covers.
+  base::SteppedCharge awaited_charge_;  // The names that a hub has yet to confirm.
+  std::size_t charged_count_ = 0;       // The subscriptions that `charge_` covers.
   resp::Version version_;
   bool is_waiting_ = false;   // A hub has yet to confirm.
   call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.
