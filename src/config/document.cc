@@ -24,7 +24,7 @@ constexpr std::string_view kHead = R"(# Configuration
 - `kvferry config show -c FILE` prints every setting, including defaults.
 - `kvferry config convert -c FILE` rewrites a file in kvferry's dialect.
 
-`check` also reads secrets and certificates, runs Lua scripts and resolves the listeners' host names, but binds no address and contacts no server.
+`check` also reads secrets and certificates, runs Lua scripts and resolves the listeners' host names, but binds no address and contacts no running server.
 It only warns (W48) if a secret, a script or a ring's private key is missing, or a name does not resolve, so that a build machine can check a server's files.
 On the server, run `check --strict` with the service's user, directory and environment.
 

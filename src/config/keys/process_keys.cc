@@ -141,8 +141,8 @@ constexpr Key<Process> kProcessKeys[] = {
       .least = 16 * kMegabyte,
       .most = 1024 * kGigabyte,
       .default_text = "1gb",
-      .doc = "Memory for requests and replies in flight, excluding the store. Near it, new "
-             "requests are refused."},
+      .doc = "Memory for requests, replies, transactions and subscriptions, excluding the store. "
+             "Near it, new requests are refused."},
      kField<Process, &Process::memory_limit_bytes>},
     {{.name = "item_size_max",
       .type = ValueType::Bytes,

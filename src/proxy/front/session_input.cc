@@ -7,6 +7,7 @@
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/line_check.h"
 #include "proxy/front/binary_refusal.h"
+#include "proxy/front/output_room.h"
 #include "proxy/front/redis/resp_client.h"
 #include "proxy/front/session.h"
 
@@ -77,9 +78,11 @@ std::span<char> Session::input_space(std::span<char> scratch) {
     return space;
   }
   // A value that is not streamed needs no copy if it arrives whole. The start of a streamed one may
-  // have to wait for a connection, and is copied then.
+  // have to wait for a connection, and is copied then. So is the rest of a pipeline that has to
+  // wait, which a crowd's large reads would multiply when memory is short.
   const bool takes_all =
-      body_.call() != nullptr || (resp_ != nullptr && !service_.options_.resp.streams_values);
+      body_.call() != nullptr || (resp_ != nullptr && !service_.options_.resp.streams_values &&
+                                  !is_memory_above(service_.context_.budget, kRoomMemoryPercent));
   return takes_all ? scratch : scratch.first(net::kReceiveBytes);
 }
 

@@ -10,6 +10,9 @@ from support.redis import RedisWire
 from support.wire import Wire
 
 CLIENTS = 40
+# In a ring, each client may have one batch under way, which kBatchReplyBytesExpectedMax ends after two pages. Its replies are
+# copied once on their way to the worker, and are charged only there.
+RING_BATCHES_MIB = CLIENTS * 2 * 2 * len(PAGE) >> 20
 
 
 @pytest.fixture(name="start")
@@ -59,4 +62,5 @@ def test_a_crowd_stays_within_the_limits_and_a_bystander_is_served(start, cleanu
         grown_mib = (process.peak_rss_kb() - before) // 1024
     # The size of a reply is known only once it takes memory. A burst of them can reach the limit before their readers are closed.
     assert not errors or name.endswith("replies"), (role, name, len(errors), errors[0], grown_mib)
-    assert IS_SANITIZED or grown_mib < LIMIT_MIB + UNCOUNTED_MIB + holder.named_limit_mib, (role, name, grown_mib)
+    named_limit_mib = RING_BATCHES_MIB if role == "ring" and name.endswith("replies") else holder.named_limit_mib
+    assert IS_SANITIZED or grown_mib < LIMIT_MIB + UNCOUNTED_MIB + named_limit_mib, (role, name, grown_mib)

@@ -30,11 +30,12 @@ std::string rewritten(const std::string& json) {
 TEST(ConvergenceJson, NamesTheStateOfEachMember) {
   const std::string json = compose_report_json(make_report_sample());
   EXPECT_TRUE(json.starts_with(R"({"convergence":"on","name":"dc1/a/0","state":"recovering",)"));
-  EXPECT_THAT(json,
-              HasSubstr(R"({"name":"dc1/b/0","address":"10.0.0.2:8101","self":false,)"
-                        R"("state":"serving","behind_seconds":7.250,)"
-                        R"("synced_age_seconds":4.500,"clock_offset_seconds":-0.125,)"
-                        R"("records":102,"hint_bytes":0,"refuses_writes":false,"tokens":""})"));
+  EXPECT_THAT(
+      json,
+      HasSubstr(R"({"name":"dc1/b/0","address":"10.0.0.2:8101","self":false,)"
+                R"("state":"serving","behind_seconds":7.250,)"
+                R"("synced_age_seconds":4.500,"clock_offset_seconds":-0.125,)"
+                R"("records":102,"hint_bytes":0,"refuses_writes":false,"tokens":"","load":null})"));
   EXPECT_THAT(json, HasSubstr(R"("state":"down","behind_seconds":null)"));
   EXPECT_THAT(json, HasSubstr(R"("recovery":{"running":true,"done":25,"total":100,"runs":4})"));
   EXPECT_THAT(json, HasSubstr(R"("repaired_keys":{"write":301,"read":302,"hint":303,)"));

@@ -217,7 +217,7 @@ TEST_F(Metrics, JsonShowsListenersBackendsAndRoutes) {
       R"("latency_us":{"count":0,"mean":0,"p50":0,"p99":0,"p99.9":0,"sum":0}}},)"
       R"("errors":{"error":0,"client_error":0,"server_error":0,"parse":1014,"memory":0,)"
       R"("stalled_client":0,"stalled_body":0,"login":0,"late_login":0,"denied":0,)"
-      R"("output_limit":0},"redis_errors":{},"latency_buckets_us":{"104":1}}],)",
+      R"("output_limit":0},"redis_errors":{},"redirects":0,"latency_buckets_us":{"104":1}}],)",
       R"("backends":[{"pool":"alpha","label":"one","address":"10.0.0.1:11211","state":"ejected",)"
       R"("circuit_open":false,"links":1015,"inflight":1016,"queue_bytes":1017,)"
       R"("requests":1018,"received_bytes":1019,)"

@@ -164,7 +164,7 @@ TEST(StoreScriptLua, ReachesNothingOutsideTheState) {
                                  "print", "newproxy", "getfenv", "setfenv", "module"}) {
     EXPECT_THAT(rig.run("return " + name), HasSubstr("nonexistent global variable '" + name));
   }
-  EXPECT_THAT(rig.run("return cmsgpack"), HasSubstr("kvferry ring init --store redis"));
+  EXPECT_THAT(rig.run("return cmsgpack"), HasSubstr("kvferry ring init --store managed"));
   EXPECT_THAT(rig.text("return select(2, loadstring(string.dump(function() end)))"),
               HasSubstr("unexpected symbol"));
   EXPECT_THAT(rig.text("local code = {string.dump(function() end)} "
