@@ -191,8 +191,7 @@ def test_a_ring_node_finds_peers_that_have_swapped_their_addresses(site, kvferry
         for peer in peers:
             start(peer)
         if names_change == "after":
-            connected = first.server.log().count("connected to a node")
-            ring.wait(lambda: first.server.log().count("connected to a node") >= connected + 2 or connected >= 4,
-                      "the first node has met the wrong peers")
+            for peer in peers:
+                ring.wait_state(peer, "mismatched", seen_by=[first])
             name_peers()
         ring.wait_serving().wait_stored(ring.fill(first, 10))
