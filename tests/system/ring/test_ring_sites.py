@@ -93,6 +93,8 @@ def test_a_site_reads_while_it_catches_up_and_status_shows_its_lag(tmp_path, sto
         ring.wait(are_all_copying, "the distant replicas copy")
         ring.link.rate = 400_000
         ring.wait(lambda: ring.metric(ring.far[0], "kvferry_ring_range_copying") == len(ring.far), "all know that they copy")
+        for node in ring.near:  # The connections return one by one, and without a majority the error rightly names no copy.
+            ring.wait_state(node, "serving", seen_by=ring.far[:1])
         assert "catching up" in str(far.value("INCR", "visits"))
         assert pipeline(far, ("GET", "price"), ("SET", "local", 1)) == [b"5", b"OK"]
         ring.wait(lambda: ring.metric(ring.near[1], LAG) > 5, "the lag shows")
