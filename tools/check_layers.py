@@ -141,6 +141,8 @@ def check_text(path, lines):
     for number, line in enumerate(lines, 1):
         if USING_NAMESPACE.match(line):
             yield number, "no using namespace"
+        if "shrink_to_fit" in line:
+            yield number, "shrink_to_fit() does nothing without exceptions; use base::shrink()"
         if OPEN_END.search(line):
             yield number, "an open end needs an issue: TODO(#123): ..."
 

@@ -91,6 +91,7 @@ def test_an_include_without_its_module_is_a_problem(tree):
 @pytest.mark.parametrize("text, words", [
     ("int x;\n", "pragma once"),
     ("#pragma once\nusing namespace std;\n", "no using namespace"),
+    ("#pragma once\nitems.shrink_to_fit();\n", "use base::shrink"),
     ("#pragma once\n// TODO: later\n", "needs an issue"),
     ("#pragma once\n// FIXME later\n", "needs an issue"),
 ])

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/shrink.h"
 #include "core/protocol/memcache/request.h"
 #include "core/request/redis_ask.h"
 #include "core/request/route_command.h"
@@ -45,7 +46,7 @@ class HeldRequest {
       memcache_ = {};
       text_.clear();
       if (text_.capacity() > kTextBytesKept) {
-        text_.shrink_to_fit();
+        base::shrink(text_);
       }
     }
   }

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "core/base/check.h"
+#include "core/base/shrink.h"
 
 namespace kvferry::convergence {
 
@@ -53,7 +54,7 @@ MemoryHints::Block& MemoryHints::block_with_room(Queue& queue, std::size_t bytes
   // A finished block frees its spare capacity, because large keys would leave up to half of it
   // unused.
   if (last.entries.capacity() - last.entries.size() > kHintBlockBytes / 8) {
-    last.entries.shrink_to_fit();
+    base::shrink(last.entries);
   }
   Block& next = queue.blocks.emplace_back(Block{.extent = {last.extent.end, last.extent.end}});
   next.entries.reserve(std::max(kHintBlockBytes, bytes));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/base/shrink.h"
 #include "core/call/tracer.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "proxy/fanout/redis_parts.h"
@@ -412,7 +413,7 @@ void RequestBatcher::advance(Lane& lane) {
   if (2 * lane.begin >= lane.requests.size()) {
     lane.requests.erase(0, std::exchange(lane.begin, 0));
     if (lane.requests.capacity() > std::max(kLaneBytesKept, 4 * lane.requests.size())) {
-      lane.requests.shrink_to_fit();
+      base::shrink(lane.requests);
     }
   }
   if (!lane.items.empty()) {

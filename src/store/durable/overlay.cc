@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/base/shrink.h"
 #include "store/cache/key.h"
 #include "store/durable/settlement.h"
 
@@ -266,10 +267,10 @@ void Overlay::set_save_point() {
   saved_blind_count_ = blind_.size();
   undo_.clear();
   undo_values_.clear();
-  if (undo_values_.capacity() > kUndoBytesKept) {
-    undo_values_.shrink_to_fit();
-    undo_.shrink_to_fit();
-    saved_.shrink_to_fit();
+  if (undo_values_.capacity() + (undo_.capacity() * sizeof(Undo)) > kUndoBytesKept) {
+    base::shrink(undo_values_);
+    base::shrink(undo_);
+    base::shrink(saved_);
   }
 }
 

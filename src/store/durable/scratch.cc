@@ -2,10 +2,13 @@
 
 #include <algorithm>
 
+#include "core/base/shrink.h"
+
 namespace kvferry::durable {
 namespace {
 
 constexpr std::size_t kScratchValueBytesKept = std::size_t{2} << 20;
+constexpr std::size_t kScratchKeysKept = 16'384;
 
 }  // namespace
 
@@ -112,6 +115,9 @@ void Scratch::discard() {
     store_.remove(loaded.key, {}, now_);
   }
   loaded_.clear();
+  if (loaded_.capacity() > kScratchKeysKept) [[unlikely]] {
+    base::shrink(loaded_);
+  }
 }
 
 }  // namespace kvferry::durable

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <limits>
 
+#include "core/base/shrink.h"
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/request_parser.h"
 #include "core/protocol/memcache/token_walker.h"
@@ -88,7 +89,8 @@ Workspace::Workspace(Overlay& overlay, std::size_t item_bytes_max, base::Log& lo
 void Workspace::trim() {
   memcached_.trim();
   forget_unwatched_keys();
-  keys_.shrink_to_fit();
+  keys_.clear();
+  base::shrink(keys_);
   std::string().swap(names_);
 }
 

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "core/base/shrink.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
@@ -324,7 +325,7 @@ Runner::Outcome Runner::evaluate_for_ring(const redis::Command& command, Words w
   for (std::string* const buffer : {&messages_, &answer_, &changes_}) {
     buffer->clear();
     if (buffer->capacity() > kRingBytesKept) {
-      buffer->shrink_to_fit();
+      base::shrink(*buffer);
     }
   }
   return outcome;

@@ -17,7 +17,7 @@ from support.admin_port import AdminPort
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline, reload
 from support.kvferry import ROOT, Kvferry, run, store
 from support.ports import free_port
-from support.process import wait_for
+from support.process import IS_SANITIZED, wait_for
 from support.redis import RedisWire
 from support.upgrades import Lineage, Traffic
 from support.wire import Wire
@@ -202,3 +202,12 @@ def test_upgrades_in_place_lose_no_write_and_no_client(tmp_path, io, cleanup):
         lineage.pools = good + "  durable_memory: 16mb\n"
         lineage.upgrade()
         traffic.wait_progress()
+
+
+def test_a_command_with_a_million_keys_returns_its_memory(kvferry, tmp_path):
+    server = kvferry(durable_pool(tmp_path / "data"))
+    before_kb = server.process.rss_kb()
+    with connect(server) as client:
+        assert client.value("DEL", *("k%d" % number for number in range(1_000_000))) == 0
+    if not IS_SANITIZED:
+        wait_for(lambda: server.process.rss_kb() - before_kb < 100 << 10, PATIENCE_SECONDS, "the memory is returned")

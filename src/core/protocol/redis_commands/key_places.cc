@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/shrink.h"
 #include "core/protocol/redis_commands/key_spec.h"
 #include "core/protocol/redis_commands/packed_word.h"
 #include "core/protocol/resp/integer.h"
@@ -258,7 +259,7 @@ KeyOutcome KeyFinder::find() {
 void KeyPlaces::clear() {
   places_.clear();
   if (places_.capacity() > kKeysKept) {
-    places_.shrink_to_fit();
+    base::shrink(places_);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/line_end.h"
+#include "core/base/shrink.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/resp/integer.h"
 #include "proxy/front/redis/shown_request.h"
@@ -108,7 +109,7 @@ void SlowLog::set_length_max(std::size_t length) {
   oldest_ = 0;
   if (entries_.size() > length) {
     entries_.erase(entries_.begin(), entries_.end() - static_cast<std::ptrdiff_t>(length));
-    entries_.shrink_to_fit();
+    base::shrink(entries_);
   }
 }
 

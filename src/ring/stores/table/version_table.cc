@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "core/base/check.h"
+#include "core/base/shrink.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -153,8 +154,8 @@ void VersionTable::erase(std::string_view key) {
     segment.slots[i].offset -= size;
   }
   if (segment.entries.size() <= segment.entries.capacity() / 2) {
-    segment.entries.shrink_to_fit();
-    segment.slots.shrink_to_fit();
+    base::shrink(segment.entries);
+    base::shrink(segment.slots);
   }
   bytes_ -= cost_of(key);
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/line_end.h"
+#include "core/base/shrink.h"
 #include "core/protocol/memcache/meta_flags.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/block_requests.h"
@@ -90,7 +91,7 @@ void FlashRequest::reset() {
   pin_.reset();
   reply_.clear();
   if (reply_.capacity() > kFlashBufferBytesKept) {
-    reply_.shrink_to_fit();
+    base::shrink(reply_);
   }
   progress_ = {};
   account();
