@@ -84,6 +84,7 @@ struct StoreServer {
   bool has_wrong_data = false;  // Some values differ from what their versions stand for.
   std::optional<StoreImage> set_aside{};
   unsigned refills = 0;
+  unsigned listings = 0;
 
   StoreLimits limits{};
 

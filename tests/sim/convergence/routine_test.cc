@@ -78,6 +78,20 @@ TEST_P(Routine, ARingOnSlowDisksServesAgainAfterAFlush) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Routine, ANodeWithFewKeysListsThemInFewSteps) {
+  Layout layout = real_layout();
+  layout.settings.segment_bits = 12;
+  LogStage stage(GetParam(), layout);
+  stage.ask(0, Kind::Set);
+  stage.cluster.kill(stage.node(1));
+  stage.node(1).server.listings = 0;
+  stage.cluster.start(stage.node(1));
+  stage.run_for(Millis(3'000));
+  EXPECT_GT(stage.node(1).server.listings, 0U);
+  EXPECT_LT(stage.node(1).server.listings, 20U);  // Steps of a fixed size would need 64.
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Routine, ASlowLeaderFindsTheOnlyQuickDiskOfFive) {
   LogStage stage(GetParam(), real_layout(5));
   set_fsync_time(stage, Millis(500));

@@ -92,21 +92,22 @@ void DatabaseEraser::erase_keys_from(std::uint32_t first_segment) {
                       [this](LogApplied&& applied) { end(applied.outcome == StoreOutcome::Done); });
     return;
   }
-  node_.records.list_from(first_segment, [this, first_segment](std::vector<Record>* records) {
-    const auto join = Join::start([this, first_segment](bool is_done) {
-      is_done ? erase_keys_from(first_segment + kSegmentsPerStep) : end(false);
-    });
-    for (std::size_t i = 0; records != nullptr && i < records->size(); ++i) {
-      const Record& record = (*records)[i];
-      const auto is_flushed = [this, key = record.key](const KeyState& state) {
-        return node_.known_flushes.covers(key, state.version.stamp);
-      };
-      if (is_flushed({record.version})) {
-        replica_.erase_if(record.key, is_flushed, join->branch());
-      }
-    }
-    join->close(records != nullptr);
-  });
+  const std::uint32_t count = node_.records.step_at(first_segment);
+  node_.records.list_from(
+      first_segment, count, [this, next = first_segment + count](std::vector<Record>* records) {
+        const auto join = Join::start(
+            [this, next](bool is_done) { is_done ? erase_keys_from(next) : end(false); });
+        for (std::size_t i = 0; records != nullptr && i < records->size(); ++i) {
+          const Record& record = (*records)[i];
+          const auto is_flushed = [this, key = record.key](const KeyState& state) {
+            return node_.known_flushes.covers(key, state.version.stamp);
+          };
+          if (is_flushed({record.version})) {
+            replica_.erase_if(record.key, is_flushed, join->branch());
+          }
+        }
+        join->close(records != nullptr);
+      });
 }
 
 void DatabaseEraser::end(bool is_done) {

@@ -86,16 +86,17 @@ void Handover::hand_over_from(std::uint32_t first) {
     end(is_valid());
     return;
   }
-  node_.records.list_from(first, [this, first](std::vector<Record>* listed) {
+  const std::uint32_t count = node_.records.step_at(first);
+  node_.records.list_from(first, count, [this, next = first + count](std::vector<Record>* listed) {
     if (listed == nullptr || !is_valid()) {
       end(false);
       return;
     }
     const auto records = std::make_shared<std::vector<Record>>(std::move(*listed));
     std::erase_if(*records, [this](const Record& record) { return replica_.owns(record.key); });
-    const auto go_on = [this, first](bool is_done) {
+    const auto go_on = [this, next](bool is_done) {
       if (is_done) {
-        hand_over_from(first + kSegmentsPerStep);
+        hand_over_from(next);
       } else {
         end(false);
       }

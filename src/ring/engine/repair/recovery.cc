@@ -126,26 +126,28 @@ void Recovery::refill_from(const RunPtr& run, std::uint32_t first_segment) {
     }
     return;
   }
-  node_.records.list_from(first_segment, [this, run, first_segment](std::vector<Record>* records) {
-    if (records == nullptr || !is_valid(*run)) {
-      fail();
-      return;
-    }
-    std::vector<std::string> keys;
-    for (Record& record : *records) {
-      if (run->plan.places.contains(node_.layout().place_of(record.key))) {
-        keys.push_back(std::move(record.key));
-      }
-    }
-    pull_keys(run, std::move(keys), Choice::WithoutValue,
-              [this, run, first_segment](bool is_settled) {
-                if (is_valid(*run) && (is_settled || run->is_forced)) {
-                  refill_from(run, first_segment + kSegmentsPerStep);
-                } else {
-                  fail();
-                }
-              });
-  });
+  const std::uint32_t count = node_.records.step_at(first_segment);
+  node_.records.list_from(first_segment, count,
+                          [this, run, next = first_segment + count](std::vector<Record>* records) {
+                            if (records == nullptr || !is_valid(*run)) {
+                              fail();
+                              return;
+                            }
+                            std::vector<std::string> keys;
+                            for (Record& record : *records) {
+                              if (run->plan.places.contains(node_.layout().place_of(record.key))) {
+                                keys.push_back(std::move(record.key));
+                              }
+                            }
+                            pull_keys(run, std::move(keys), Choice::WithoutValue,
+                                      [this, run, next](bool is_settled) {
+                                        if (is_valid(*run) && (is_settled || run->is_forced)) {
+                                          refill_from(run, next);
+                                        } else {
+                                          fail();
+                                        }
+                                      });
+                          });
 }
 
 /// Checks the keys without a version against the sources. Once the horizon has moved, every live

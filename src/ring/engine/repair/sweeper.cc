@@ -129,22 +129,23 @@ void Sweeper::sweep_from(std::size_t step) {
   }
   const auto first =
       static_cast<std::uint32_t>((first_block_ + step) % blocks_.size() * kSegmentsPerStep);
-  node_.records.list_from(first, [this, first, next = step + 1](std::vector<Record>* records) {
-    if (records == nullptr || records->empty()) {
-      sweep_from(next);
-      return;
-    }
-    note_leftovers(node_, *records);
-    const std::size_t cost = records->size() * kSweepBytesPerRecord;
-    const auto join = Join::start([this, next, cost](bool /*is_done*/) {
-      node_.pace(cost, [this, next] { sweep_from(next); });
-    });
-    drop_flushed(first, *records, join->branch());
-    if (!records->empty()) {
-      examine(std::move(*records), join->branch());
-    }
-    join->close();
-  });
+  node_.records.list_from(first, kSegmentsPerStep,
+                          [this, first, next = step + 1](std::vector<Record>* records) {
+                            if (records == nullptr || records->empty()) {
+                              sweep_from(next);
+                              return;
+                            }
+                            note_leftovers(node_, *records);
+                            const std::size_t cost = records->size() * kSweepBytesPerRecord;
+                            const auto join = Join::start([this, next, cost](bool /*is_done*/) {
+                              node_.pace(cost, [this, next] { sweep_from(next); });
+                            });
+                            drop_flushed(first, *records, join->branch());
+                            if (!records->empty()) {
+                              examine(std::move(*records), join->branch());
+                            }
+                            join->close();
+                          });
 }
 
 /// The stamp of a flush stands in for the records that it covers, so they need no agreement.
@@ -156,11 +157,12 @@ void Sweeper::drop_flushed(std::uint32_t first, std::vector<Record>& records, St
     done(true);
     return;
   }
-  replica_.purge({flushed.begin(), flushed.end()}, [this, first,
-                                                    finish = std::move(done)](bool) mutable {
-    // Only a listing takes such records off the count.
-    node_.records.list_from(first, [end = std::move(finish)](const auto*) mutable { end(true); });
-  });
+  replica_.purge(
+      {flushed.begin(), flushed.end()}, [this, first, finish = std::move(done)](bool) mutable {
+        // Only a listing takes such records off the count.
+        node_.records.list_from(first, kSegmentsPerStep,
+                                [end = std::move(finish)](const auto*) mutable { end(true); });
+      });
   records.erase(flushed.begin(), flushed.end());
 }
 

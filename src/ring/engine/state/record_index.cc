@@ -65,14 +65,16 @@ void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
     node_.wake();
     return;
   }
-  const std::uint32_t end = std::min(first + (kRebuildLanes * kSegmentsPerStep), segment_count());
+  const std::uint32_t count = step_at(first);
+  const std::uint32_t end = std::min(first + (kRebuildLanes * count), segment_count());
   const auto join = Join::start([this, end, rebuild](bool is_listed) {
     if (is_listed && rebuild == rebuild_) {
       rebuild_from(end, rebuild);
     }
   });
-  for (std::uint32_t lane = first; lane < end; lane += kSegmentsPerStep) {
-    list_from(lane, [step = join->branch()](const auto* records) { step(records != nullptr); });
+  for (std::uint32_t lane = first; lane < end; lane += count) {
+    list_from(lane, count,
+              [step = join->branch()](const auto* records) { step(records != nullptr); });
   }
   join->close();
 }
@@ -170,8 +172,20 @@ void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
   });
 }
 
-void RecordIndex::list_from(std::uint32_t first, Listed done) {
-  std::vector<std::uint16_t> segments(std::min(kSegmentsPerStep, segment_count() - first));
+std::uint32_t RecordIndex::step_at(std::uint32_t first) const {
+  if (first < kSegmentsPerStep) {
+    return kSegmentsPerStep;
+  }
+  // The hash spreads the keys evenly, so the last segments are a sample of the next ones.
+  const auto sample = std::span(counts_).subspan(first - kSegmentsPerStep, kSegmentsPerStep);
+  const auto records =
+      static_cast<std::uint32_t>(std::max(1, std::reduce(sample.begin(), sample.end())));
+  return std::clamp(kRecordsPerStep * kSegmentsPerStep / records, kSegmentsPerStep,
+                    kSegmentsPerStepMax);
+}
+
+void RecordIndex::list_from(std::uint32_t first, std::uint32_t count, Listed done) {
+  std::vector<std::uint16_t> segments(std::min(count, segment_count() - first));
   std::iota(segments.begin(), segments.end(), static_cast<std::uint16_t>(first));
   list(segments, std::move(done));
 }

@@ -31,8 +31,10 @@ namespace kvferry::convergence {
 class LocalState;
 struct NodeRuntime;
 
-/// Background jobs list this many segments in one step.
+/// Background jobs list this many segments in one step, or more if those hold few records.
 inline constexpr std::uint32_t kSegmentsPerStep = 64;
+inline constexpr std::uint32_t kSegmentsPerStepMax = 1024;
+inline constexpr std::uint32_t kRecordsPerStep = 256;
 
 class RecordIndex {
  public:
@@ -73,8 +75,11 @@ class RecordIndex {
 
   /// `done` never runs before this returns.
   void list(std::span<const std::uint16_t> segments, Listed done);
-  /// Lists up to kSegmentsPerStep segments from `first` on.
-  void list_from(std::uint32_t first, Listed done);
+  /// Lists up to `count` segments from `first` on.
+  void list_from(std::uint32_t first, std::uint32_t count, Listed done);
+  /// Returns how many segments a job should list next, once it has listed those before `first`.
+  /// Each step may wait for a sync, so a small store must not take as many steps as a large one.
+  std::uint32_t step_at(std::uint32_t first) const;
 
   /// Returns the digests of the children of `nodes`, or nothing if `peer` is not a partner.
   std::vector<std::uint64_t> children(NodeId peer, unsigned depth,
