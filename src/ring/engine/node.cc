@@ -146,6 +146,16 @@ void Node::on_store_ready() {
   status_exchange.review_peers();
 }
 
+Compatibility Node::absorb_status(NodeId sender, const NodeStatus& status) {
+  // A leader without its store leads no more. Its followers must not wait for the end of a pause:
+  // it would return first, without its tail, and they would all have to copy.
+  const NodeStatus* const last = context.peers.status(sender);
+  if (last != nullptr && last->is_store_ready && !status.is_store_ready) {
+    logs.on_node_down(sender);
+  }
+  return protocol.absorb(sender, status);
+}
+
 void Node::extend_status(NodeId receiver, NodeStatus& status) {
   protocol.extend(receiver, status);
   if (status.tail) {

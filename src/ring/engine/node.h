@@ -171,9 +171,7 @@ struct Node final : private JobRunner,
     snapshots.release(id);
   }
   void extend_status(NodeId receiver, NodeStatus& status) override;
-  Compatibility absorb_status(NodeId sender, const NodeStatus& status) override {
-    return protocol.absorb(sender, status);
-  }
+  Compatibility absorb_status(NodeId sender, const NodeStatus& status) override;
 
   // WriteObserver
   void on_unordered_write(const std::string& key, const Version& before,

@@ -68,6 +68,14 @@ base::Millis Grace::pause_of(NodeId node, base::SteadyTime now) const {
   return std::max(valid_pause(notice_of(node)), valid_pause(notice_of(self_)));
 }
 
+base::Millis Grace::longest_pause(base::SteadyTime now) const {
+  base::Millis longest{};
+  for (const auto& [node, notice] : notices_) {
+    longest = std::max(longest, pause_of(node, now));
+  }
+  return longest;
+}
+
 base::SteadyTime Grace::busy_until(NodeId node) const {
   const Notice theirs = notice_of(node);
   const Notice own = notice_of(self_);

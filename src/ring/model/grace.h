@@ -55,6 +55,8 @@ class Grace {
   /// Both also cover this node, because its own work delays what it hears of `node`.
   base::Millis pause_of(NodeId node, base::SteadyTime now) const;
   base::SteadyTime busy_until(NodeId node) const;
+  /// Returns the longest pause that any node may be taking.
+  base::Millis longest_pause(base::SteadyTime now) const;
 
   /// Records how long the own store has taken for a write. One that is still running can only raise
   /// the estimate.
@@ -62,6 +64,11 @@ class Grace {
   /// Estimates how long the next write takes, here and on the peers, whose disks are likely to be
   /// alike. Timeouts that cover writes are longer by a multiple of it.
   base::Millis save_time(base::SteadyTime now) const;
+  /// Returns the extra time that a leader gets for its open requests when its log ends. Each
+  /// request that it leaves unanswered has an unknown outcome.
+  base::Millis time_to_finish(base::SteadyTime now) const {
+    return (save_time(now) * kSavesPerLeaderChange) + longest_pause(now);
+  }
 
  private:
   struct Notice {

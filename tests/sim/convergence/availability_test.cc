@@ -128,6 +128,32 @@ TEST_P(LogAvailability, ClientsOfOtherNodesWaitAtMostASecondForAFailedLeader) {
   }
 }
 
+TEST_P(LogAvailability, ALeaderThatLosesItsStoreIsReplacedDuringItsPause) {
+  LogStage stage(GetParam(), real_layout());
+  Load load(stage, {1, 2});
+  stage.forge(0, 1, log::Busy{20'000});
+  stage.forge(0, 2, log::Busy{20'000});
+  inject(stage, Fault::StoreOutage, 0);
+  load.run_for(kFaultTime + Millis(500));
+  EXPECT_LE(load.end(), 1'000);
+  EXPECT_EQ(stage.finish(), "");
+}
+
+TEST_P(LogAvailability, AReadInAnotherDatacenterWaitsBehindAWideCommand) {
+  LogStage stage(GetParam(), real_layout(3, 3));
+  stage.ask(3, Kind::Set);
+  stage.run_for(Millis(500));
+  for (const MemberIndex seat : {MemberIndex{4}, MemberIndex{5}}) {
+    stage.node(seat).process->store().stall(Millis(7'000));
+  }
+  const Clients::Request& read = stage.send(3, Kind::Get);
+  stage.run_for(Millis(100));
+  stage.forge(4, 3, log::Busy{20'000});
+  stage.await("the answer", [&] { return read.outcome.has_value(); });
+  EXPECT_TRUE(read.has_succeeded());
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(LogAvailability, ARollingRestartFailsNothing) {
   LogStage stage(GetParam(), real_layout());
   for (MemberIndex seat = 0; seat < 3; ++seat) {
@@ -186,6 +212,24 @@ TEST_P(LogAvailability, AChangeOfMembersFailsNoRequest) {
       EXPECT_LE(load.end(), 1'000) << name;
       EXPECT_EQ(stage.finish(), "") << name;
     }
+  }
+}
+
+TEST_P(LogAvailability, AChangeOfMembersOnSlowDisksFailsNoRequest) {
+  for (const Fault change : {Fault::Join, Fault::Leave}) {
+    LogStage stage(GetParam(), real_layout());
+    for (Machine* const machine : stage.cluster.members()) {
+      machine->server.fsync_time = Millis(400);
+    }
+    Load load(stage, {0, 2});
+    load.run_for(Millis(3'000));
+    inject(stage, change, 1);
+    load.run_until("the change", [&] { return stage.cluster.changing_member == nullptr; });
+    load.end();
+    for (Machine* const machine : stage.cluster.members()) {
+      machine->server.fsync_time = {};
+    }
+    EXPECT_EQ(stage.finish(), "") << static_cast<int>(change);
   }
 }
 

@@ -22,7 +22,11 @@ void ClientRequest::run() {
 }
 
 bool ClientRequest::retry() {
-  if (node_.environment.now() - began_ >= node_.settings.retry_window) {
+  // A replica that is at a wide command answers nothing meanwhile, but has not failed.
+  const base::SteadyTime now = node_.environment.now();
+  const bool may_be_delayed = node_.grace.longest_pause(now) != base::Millis(0);
+  if (now - began_ >=
+      node_.settings.retry_window + (may_be_delayed ? kSlowWorkTimeMax : base::Millis(0))) {
     return false;
   }
   node_.environment.after(retry_delay(node_, retries_++),

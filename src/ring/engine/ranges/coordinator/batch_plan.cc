@@ -129,7 +129,8 @@ Review review_submission(const BatchFacts& batch, const RangeFacts& range,
   if (submission.retired_for) {
     // The old leader finishes the batches that it has, so its answer may still come.
     const bool is_awaited =
-        may_have_written && *submission.retired_for <= leader_change_time(settings);
+        may_have_written &&
+        *submission.retired_for <= leader_change_time(settings) + submission.extra_time;
     return is_awaited ? Review::Keep : Review::Withdraw;
   }
   const bool may_start_anew = !may_have_written || may_repeat(batch);

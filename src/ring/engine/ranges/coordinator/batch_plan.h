@@ -91,6 +91,7 @@ struct SubmissionFacts {
   bool is_sent = false;  // A leader may have received it.
   /// For how long the range has had a later log, if it has one.
   std::optional<base::SteadyTime::duration> retired_for{};
+  base::Millis extra_time{};  // See Grace::time_to_finish().
 };
 
 enum class Review : std::uint8_t {

@@ -327,6 +327,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
     SubmissionFacts submission{.is_sent = is_sent};
     if (const std::optional<base::SteadyTime> retired_at = route_->retired_at) {
       submission.retired_for = node_.environment.now() - *retired_at;
+      submission.extra_time = node_.grace.time_to_finish(node_.environment.now());
     }
     const Review review =
         review_submission(describe_batch(), describe_range(*route_), submission, node_.settings);

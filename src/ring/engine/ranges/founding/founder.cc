@@ -300,7 +300,8 @@ void Founder::on_trial(const SurveyResult& result) {
   const base::SteadyTime now = node_.environment.now();
   const bool can_elect = !existing.is_zero() && existing >= promise && !result.is_chosen;
   plan_ = plan_founding(result, node_.settings);
-  if (is_busy && now - needed_since_.value_or(now) < tuning.election_timeout) {
+  if (is_busy && now - needed_since_.value_or(now) <
+                     tuning.election_timeout + node_.grace.time_to_finish(now)) {
     retry_after(kAnnounceIntervalMin);
   } else if (plan_.awaited != 0 || (can_elect && has_leader)) {
     obstacle_ =
