@@ -172,7 +172,7 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
     status.tail->ranges = logs.tails();
     status.tail->intact_outgoing = context.state.intact_outgoing();
   }
-  if (status.tail && context.peers.offers_protocol_6(receiver)) {
+  if (status.tail && context.peers.speaks(receiver, kEarlyCopyProtocol)) {
     status.plans = {.departure = departure.id(),
                     .copies_for = early_copy.departure(),
                     .stage = early_copy.stage(),
@@ -183,7 +183,7 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
                     .site_lags = own_site_lags(context, directory, logs),
                     .orders_remote_writes = context.settings.options.orders_remote_writes};
   }
-  if (status.plans && context.peers.offers_protocol_7(receiver)) {
+  if (status.plans && context.peers.speaks(receiver, kTransferProtocol)) {
     status.load = loads.news_for(receiver);
     if (CopyNews news = own_copy_news(context, logs);
         status.load || !news.transfers.empty() || !news.obstacle.empty()) {

@@ -407,7 +407,7 @@ Routing routing_of(const Node& node) {
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
                        node.directory.is_on() && node.logs.are_up_to_date(),
       .has_member_list = node.context.members.list().exists(),
-      .needs_short_keys = node.context.peers.lacks_flush_protocol(),
+      .needs_short_keys = !node.context.peers.all_speak(kFlushProtocol),
       .is_outvoted = has_outvoted_settings(node.context),
       .releases = releases_of(node.context),
       .owned = node.context.layout().owned(),

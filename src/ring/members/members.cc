@@ -566,12 +566,9 @@ bool Members::is_open(NodeId member) const {
   return contact != nullptr && contact->is_open();
 }
 
-bool Members::is_of_this_release(NodeId member) const {
+bool Members::has_answered_hello(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
-  const bool has_answered_hello =
-      contact != nullptr && contact->is_answered() && !contact->is_earlier_release();
-  return context_.settings.protocol >= kListProtocol &&
-         (member == context_.self || has_answered_hello);
+  return contact != nullptr && contact->is_answered() && !contact->is_earlier_release();
 }
 
 bool Members::is_opening(NodeId member) const {

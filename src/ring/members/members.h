@@ -64,8 +64,7 @@ class Members {
   bool is_open(NodeId member) const;
   /// Whether the member is connected, and will probably be open in a moment.
   bool is_opening(NodeId member) const;
-  /// Whether both this node and the member speak protocol 3.
-  bool is_of_this_release(NodeId member) const;
+  bool has_answered_hello(NodeId member) const;
   bool admits(const Claim& claim) const { return identity_.admits(claim); }
   /// Whether the first answers may still show that the node is foreign or replaced. Once false, it
   /// stays so.

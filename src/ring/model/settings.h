@@ -139,6 +139,8 @@ inline constexpr std::uint32_t kFlushProtocol = 5;
 inline constexpr std::uint32_t kFlushStampsProtocol = 6;
 /// It also lets a node copy its keys before it owns them.
 inline constexpr std::uint32_t kEarlyCopyProtocol = 6;
+/// It also lets one replica of another datacenter pass the entries on to the others.
+inline constexpr std::uint32_t kRelayProtocol = 6;
 /// Protocol 7 adds the size, the progress and the release of a value that travels in pieces.
 inline constexpr std::uint32_t kTransferProtocol = 7;
 inline constexpr std::uint32_t kLatestProtocol = kTransferProtocol;

@@ -83,7 +83,7 @@ void profile_ring(NodeContext& node, const LogDirectory& directory, const Protoc
       on_reply(nullptr);
     }
     // A member that can discard pieces can also read and stage them.
-    if (node.members.is_of_this_release(id) && node.peers.is_responsive(id)) {
+    if (node.peers.speaks(id, kListProtocol) && node.peers.is_responsive(id)) {
       node.messenger.call(id, Stage{.piece = {.kind = Piece::Kind::Discard}},
                           [ring, step = join->branch()](const StageReply* reply) {
                             ring->takes_pieces =

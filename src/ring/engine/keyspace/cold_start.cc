@@ -33,7 +33,7 @@ bool ColdStart::is_blocked() const {
 std::vector<NodeId> ColdStart::find_starters() const {
   // An epoch covers the whole ring, so it would also erase ranges and datacenters that are healthy.
   if (!is_blocked() || !node_.layout().is_one_group() || node_.members.is_excluded() ||
-      node_.peers.lacks_flush_protocol()) {
+      !node_.peers.all_speak(kFlushProtocol)) {
     return {};
   }
   const Range& range = node_.layout().ranges().front();

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/check.h"
 #include "ring/engine/keyspace/flush_plan.h"
 #include "ring/engine/keyspace/flush_poll.h"
 #include "ring/engine/keyspace/ring_walk.h"
@@ -36,6 +37,36 @@ std::vector<NodeId> emptied_members(const FlushReplies& replies) {
   return members;
 }
 
+/// The stages of a flush. Any of them may end with the answer.
+///
+///   Checking --> Walking: deletes key by key
+///      |    \        ^
+///      |     `-> Submitted --> Spreading: the log has decided an epoch
+///      v
+///   Holding --> Emptying: the members enter an epoch that no log has decided
+///
+/// Holding checks a FLUSHDB again, so it may take any way of Checking, or return there to retry.
+enum class FlushStage : std::uint8_t { Checking, Holding, Submitted, Walking, Spreading, Emptying };
+
+constexpr bool is_valid_transition(FlushStage from, FlushStage to) {
+  switch (from) {
+    case FlushStage::Checking:
+      // An epoch needs the hold first, or it would leave the outcome of open requests unknown.
+      return to != FlushStage::Emptying && to != FlushStage::Spreading;
+    case FlushStage::Holding:
+      return to != FlushStage::Holding && to != FlushStage::Spreading;
+    case FlushStage::Submitted:
+      return to == from || to == FlushStage::Walking || to == FlushStage::Spreading;
+    case FlushStage::Emptying:
+      // Some stores may be empty already, so only another epoch can make them all equal.
+      return to == from;
+    case FlushStage::Walking:
+    case FlushStage::Spreading:
+      break;
+  }
+  return false;
+}
+
 class RingFlush final : public ClientRequest {
  public:
   RingFlush(NodeContext& node, const FlushCollaborators& collaborators, Operation operation,
@@ -46,16 +77,24 @@ class RingFlush final : public ClientRequest {
         received_at_(node.environment.now()) {}
 
  private:
+  void enter(FlushStage stage) {
+    KVF_CHECK(is_valid_transition(stage_, stage));
+    stage_ = stage;
+  }
+
+  bool may_have_run() const { return stage_ == FlushStage::Emptying; }
+
   void attempt() override {
     members_.assign(node_.roster.others().begin(), node_.roster.others().end());
     members_.push_back(node_.self());
     std::erase_if(members_, [this](NodeId id) { return !node_.peers.is_responsive(id); });
-    if (!is_majority(members_) && (may_have_run_ || choose_way() != FlushWay::Walk)) {
+    if (!is_majority(members_) && (may_have_run() || choose_way() != FlushWay::Walk)) {
       give_up();
-    } else if (may_have_run_) {
+    } else if (may_have_run()) {
       start_epoch();
     } else {
-      check(&RingFlush::hold_requests);
+      enter(FlushStage::Checking);
+      check();
     }
   }
 
@@ -90,7 +129,9 @@ class RingFlush final : public ClientRequest {
   /// An absent member of an earlier release would ignore the stamp, and keep its keys. A replica
   /// cannot erase before it has read its records, and the log would stand still meanwhile.
   bool can_apply_stamp() const {
-    const auto offers_stamps = [this](NodeId id) { return node_.peers.offers_protocol_6(id); };
+    const auto offers_stamps = [this](NodeId id) {
+      return node_.peers.speaks(id, kFlushStampsProtocol);
+    };
     if (!node_.members.list().exists() ||
         !std::ranges::all_of(node_.roster.others(), offers_stamps)) {
       return false;
@@ -116,18 +157,18 @@ class RingFlush final : public ClientRequest {
          .can_apply_stamp = has_one_log && can_apply_stamp(),
          .has_range_of_caches = std::ranges::any_of(node_.layout().ranges(), is_of_caches),
          .has_one_log = has_one_log,
-         .has_earlier_release = node_.peers.lacks_flush_protocol()});
+         .has_earlier_release = !node_.peers.all_speak(kFlushProtocol)});
   }
 
   /// Asks the members' stores, and takes the way that their replies allow. One store that forbids
   /// flushes stops it, because that is an operator's decision. One that has failed does not.
-  void check(void (RingFlush::*toward_epoch)()) {
+  void check() {
     poll_members(
         node_, members_, {},
         [this](const FlushReplies& replies) {
           return is_majority(FlushCheck(replies, operation_.is_flushall).consenting);
         },
-        [this, self = shared_from_this(), toward_epoch](const FlushReplies& replies) {
+        [this, self = shared_from_this()](const FlushReplies& replies) {
           check_ = FlushCheck(replies, operation_.is_flushall);
           const bool has_majority = is_majority(check_.consenting);
           const FlushWay way = choose_way();
@@ -141,13 +182,17 @@ class RingFlush final : public ClientRequest {
             retry_or_give_up();
           } else {
             members_ = check_.consenting;
-            way == FlushWay::Log ? submit(log::flush_scope_of(database()))
-                                 : (this->*toward_epoch)();
+            if (way == FlushWay::Log) {
+              submit(log::flush_scope_of(database()));
+            } else {
+              stage_ == FlushStage::Holding ? start_epoch() : hold_requests();
+            }
           }
         });
   }
 
   void walk() {
+    enter(FlushStage::Walking);
     if (!operation_.command.empty()) {
       walk_ring(node_, parts_.directory, parts_.dispatcher, operation_, std::move(done_));
       return;
@@ -173,6 +218,7 @@ class RingFlush final : public ClientRequest {
   }
 
   void submit(log::FlushScope scope) {
+    enter(FlushStage::Submitted);
     // A client that has given up may be writing again, and the flush would erase those keys.
     if (node_.environment.now() - received_at_ >= kUnattendedFlushTimeMax && operation_.has_left &&
         operation_.has_left()) {
@@ -216,6 +262,7 @@ class RingFlush final : public ClientRequest {
   /// members, so that its reads at DC_ONE find nothing. One emptied store makes the flush last,
   /// even if all others lose the entry.
   void spread(const Stamp& epoch) {
+    enter(FlushStage::Spreading);
     send_epoch(epoch, [this, epoch](const std::vector<NodeId>& emptied) {
       const bool is_stored = !emptied.empty() || node_.state.get().epoch >= epoch;
       answer(is_stored ? Outcome::Done : Outcome::Unknown);
@@ -225,19 +272,20 @@ class RingFlush final : public ClientRequest {
   /// Asks the members to hold new requests back first. An epoch ends the logs, which would leave
   /// the outcome of their open requests unknown.
   void hold_requests() {
+    enter(FlushStage::Holding);
     std::vector<NodeId> able = members_;
-    std::erase_if(able, [this](NodeId id) { return !node_.members.is_of_this_release(id); });
+    std::erase_if(able, [this](NodeId id) { return !node_.peers.speaks(id, kListProtocol); });
     poll_members(
         node_, able, {.holds_requests = true}, [](const FlushReplies&) { return true; },
         [this, self = shared_from_this()](const FlushReplies&) {
           // A FLUSHDB must not erase a key that another database has got since the last check.
-          database() ? check(&RingFlush::start_epoch) : start_epoch();
+          database() ? check() : start_epoch();
         });
   }
 
   /// A member refuses an epoch below its own, which may already hold acknowledged writes.
   void start_epoch() {
-    may_have_run_ = true;
+    enter(FlushStage::Emptying);
     send_epoch(node_.clock.next(), [this](const std::vector<NodeId>& emptied) {
       is_majority(emptied) ? answer(Outcome::Done) : retry_or_give_up();
     });
@@ -249,7 +297,7 @@ class RingFlush final : public ClientRequest {
     }
   }
 
-  void give_up() { answer(may_have_run_ ? Outcome::Unknown : Outcome::NotExecuted); }
+  void give_up() { answer(may_have_run() ? Outcome::Unknown : Outcome::NotExecuted); }
 
   const FlushCollaborators parts_;
   Operation operation_;
@@ -257,7 +305,7 @@ class RingFlush final : public ClientRequest {
   std::vector<NodeId> members_;
   FlushCheck check_;  // The last one.
   unsigned submissions_ = 0;
-  bool may_have_run_ = false;  // Some member may have entered an epoch that no log has decided.
+  FlushStage stage_ = FlushStage::Checking;
 };
 
 }  // namespace

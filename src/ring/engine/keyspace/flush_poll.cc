@@ -90,7 +90,7 @@ void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& 
       if (sender == node.self() || (status != nullptr && status->offers_flush)) {
         reply.databases = std::exchange(refusals.databases, {});
       }
-      if (reply.databases && node.peers.offers_protocol_6(sender)) {
+      if (reply.databases && node.peers.speaks(sender, kFlushStampsProtocol)) {
         reply.health = {.is_failing = refusals.is_failing, .is_indexed = node.records.is_valid()};
       }
       reply.refusals = std::move(refusals);

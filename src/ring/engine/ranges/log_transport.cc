@@ -155,8 +155,8 @@ bool LogTransport::carries_protocol_4(NodeId to) const {
 }
 
 bool LogTransport::carries_protocol_6(NodeId to) const {
-  return node_.peers.offers_protocol_6(to) &&
-         (to == node_.self() || node_.peers.offers_protocol_6(next_hop(to)));
+  return node_.peers.speaks(to, kRelayProtocol) &&
+         (to == node_.self() || node_.peers.speaks(next_hop(to), kRelayProtocol));
 }
 
 bool LogTransport::reaches(NodeId relay, NodeId to) const {
@@ -225,12 +225,12 @@ void LogTransport::send_through(const Stamp& ballot, NodeId relay,
   // A crowded link delays statuses too, and a copy for each receiver would only crowd it more.
   constexpr int kLateIntervalsMax = 3;
   const base::SteadyTime now = node_.environment.now();
-  const bool can_relay = node_.peers.offers_protocol_6(relay) && node_.peers.is_up(relay) &&
+  const bool can_relay = node_.peers.speaks(relay, kRelayProtocol) && node_.peers.is_up(relay) &&
                          now - node_.peers.find(relay)->asked_at.value_or(now) <=
                              node_.settings.status_interval * kLateIntervalsMax;
   LogHeader header{.sender = node_.self(), .ballot = ballot};
   for (const NodeId to : receivers) {
-    if (!can_relay || !reaches(relay, to) || !node_.peers.offers_protocol_6(to)) {
+    if (!can_relay || !reaches(relay, to) || !node_.peers.speaks(to, kRelayProtocol)) {
       send(ballot, to, message);
     } else if (header.receiver == 0) {
       header.receiver = to;
@@ -393,7 +393,7 @@ void LogTransport::announce_busy(std::size_t arriving_bytes) {
   const std::optional<base::Millis> pause =
       node_.grace.review(arriving_bytes, node_.environment.now());
   for (const NodeId id : pause ? node_.roster.others() : std::span<const NodeId>()) {
-    if (node_.members.is_of_this_release(id) && node_.members.is_of_this_release(next_hop(id))) {
+    if (node_.peers.speaks(id, kListProtocol) && node_.peers.speaks(next_hop(id), kListProtocol)) {
       send({}, id, log::Busy{static_cast<std::uint32_t>(pause.value_or(base::Millis(0)).count())},
            Channel::Control);
     }

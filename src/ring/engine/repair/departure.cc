@@ -148,7 +148,8 @@ bool Departure::follow(NodeId heir) {
     return false;
   }
   if (!status->plans || status->plans->copies_for != id_) {
-    return !node_.peers.offers_protocol_6(heir);  // An earlier release copies only afterwards.
+    return !node_.peers.speaks(heir,
+                               kEarlyCopyProtocol);  // An earlier release copies only afterwards.
   }
   const StatusPlans& plans = *status->plans;
   if (plans.stage == EarlyCopyStage::LacksRoom && !is_forced_) {

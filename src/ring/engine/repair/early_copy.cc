@@ -18,6 +18,14 @@ constexpr unsigned kEarlyFailuresMax = 8;
 /// The copy stops when only this share of the store's limit is free.
 constexpr double kEarlyRoomShareMin = 0.05;
 
+/// Done is final, because the members may already be deciding the change. It follows only Copying,
+/// so that a store without room never lets a change go ahead.
+constexpr bool is_valid_transition(EarlyCopyStage from, EarlyCopyStage to) {
+  return from == EarlyCopyStage::Copying
+             ? to != from
+             : from == EarlyCopyStage::LacksRoom && to == EarlyCopyStage::Copying;
+}
+
 }  // namespace
 
 /// A store that has been a member's may hold writes that the ring needs, so it stays as it is.
@@ -99,7 +107,7 @@ void EarlyCopy::begin(const Plan& plan) {
   }
   node_.incoming = run_->missing;
   node_.state.edit().outgoing.add(node_.incoming);
-  enter(run_->missing.empty() ? EarlyCopyStage::Done : EarlyCopyStage::Copying);
+  run_->missing.empty() ? enter(EarlyCopyStage::Done) : announce();
 }
 
 void EarlyCopy::end() {
@@ -129,7 +137,7 @@ NodeId EarlyCopy::find_source(const Range& range) const {
     const NodeStatus* const status = node_.peers.in_step(owner.id);
     return status != nullptr && status->state.complete.contains(range.places) &&
            node_.peers.is_responsive(owner.id) && !node_.peers.is_doubted(owner.id) &&
-           node_.peers.offers_protocol_6(owner.id);
+           node_.peers.speaks(owner.id, kEarlyCopyProtocol);
   });
   return source == range.owners.end() ? NodeId() : source->id;
 }
@@ -194,11 +202,16 @@ void EarlyCopy::on_pulled(const PlaceSet& places, bool is_done) {
 }
 
 void EarlyCopy::enter(EarlyCopyStage stage) {
+  KVF_CHECK(is_valid_transition(run_->stage, stage));
   run_->stage = stage;
   if (stage == EarlyCopyStage::LacksRoom) {
     node_.log(base::LogLevel::Warning,
               "the store has no room for the keys that a change of members would give this node");
   }
+  announce();
+}
+
+void EarlyCopy::announce() {
   node_.members.touch();
   node_.announce();
 }

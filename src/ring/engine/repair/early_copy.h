@@ -4,10 +4,14 @@
 // change therefore waits for this copy, and the recovery then finds little to do. The copy proves
 // nothing, and nothing votes or serves from it.
 //
-//   Idle --a member probes this newcomer, or plans to leave--> Copying --> Done
-//     ^--------------------the owners change, or the plan is given up-----------'
+// A run begins when a member probes this newcomer, or plans to leave. It ends, in any stage, when
+// the owners change or the plan is given up.
 //
-// The copy pauses in the stage LacksRoom while the store is nearly full.
+//   (begin) --> Copying --the last pass has ended, or no key is missing--> Done
+//                |   ^
+//     the store  |   |  the store has room again
+//     is nearly  v   |
+//     full     LacksRoom
 //
 // The copied places count as outgoing from the start. Counts of keys thus skip them, the horizon
 // waits for them, and the Handover erases them if the plan is given up or the node restarts.
@@ -76,6 +80,7 @@ class EarlyCopy {
   void pull_next();
   void on_pulled(const PlaceSet& places, bool is_done);
   void enter(EarlyCopyStage stage);
+  void announce();
 
   NodeContext& node_;
   Puller& puller_;

@@ -306,8 +306,8 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
 
 void fetch_items(NodeContext& node, NodeId source, Fetch request, FetchOptions options,
                  Respond<FetchReply> done) {
-  if (node.state.opening().takes_pieces && node.members.is_of_this_release(source)) {
-    if (node.peers.offers_protocol_7(source)) {
+  if (node.state.opening().takes_pieces && node.peers.speaks(source, kListProtocol)) {
+    if (node.peers.speaks(source, kTransferProtocol)) {
       request.takes_terms = true;
     }
     // A snapshot would be wasted on a receiver that then refuses the value.

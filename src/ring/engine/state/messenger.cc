@@ -47,7 +47,7 @@ Stamp Messenger::epoch_for(NodeId peer, MessageType type) const {
     return member != nullptr && member->entry.standing != Standing::Left &&
            !node_.roster.has_left();
   };
-  if (compares && are_members() && peers_.offers_protocol_6(peer) &&
+  if (compares && are_members() && peers_.speaks(peer, kFlushStampsProtocol) &&
       node_.settings.has(Safeguard::EqualFlushStamps)) {
     epoch.time ^= node_.applied_flushes.hash();
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/node_runtime.h"
 #include "ring/members/members.h"
@@ -158,22 +159,19 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
   });
 }
 
-bool Peers::offers_protocol_6(NodeId id) const {
+bool Peers::speaks(NodeId id, std::uint32_t protocol) const {
+  KVF_DCHECK(protocol >= kListProtocol);
   const Peer* const peer = find(id);
-  return node_.settings.protocol >= kFlushStampsProtocol &&
-         (id == node_.self() || (peer != nullptr && peer->offers_protocol_6));
+  // A status does not show protocol 3, but only its nodes answer a Hello.
+  const bool is_offered = id == node_.self() || (peer != nullptr && peer->protocol >= protocol) ||
+                          (protocol == kListProtocol && members_.has_answered_hello(id));
+  return is_offered && node_.settings.protocol >= protocol;
 }
 
-bool Peers::offers_protocol_7(NodeId id) const {
-  return node_.settings.protocol >= kTransferProtocol && status(id) != nullptr &&
-         status(id)->store_format != 0;
-}
-
-bool Peers::lacks_flush_protocol() const {
-  return node_.settings.protocol < kFlushProtocol ||
-         std::ranges::any_of(
-             node_.roster.others(),
-             [this](NodeId id) { return status(id) != nullptr && !status(id)->offers_flush; });
+bool Peers::all_speak(std::uint32_t protocol) const {
+  return speaks(node_.self(), protocol) &&
+         std::ranges::all_of(node_.roster.others(),
+                             [&](NodeId id) { return !is_up(id) || speaks(id, protocol); });
 }
 
 bool Peers::are_caches(const Range& range) const {

@@ -49,13 +49,13 @@ struct Peer {
   std::int64_t reviewed_clock_base_ms = 0;  // The same.
   /// As in StoreFigures, and kept while the peer is down. It is 0 before the first status.
   std::uint64_t item_bytes_max = 0;
+  std::uint32_t protocol = 0;  // The latest that its last status has offered, or 0 below 4.
   bool must_ask_again = false;
   bool has_connected = false;  // It has sent this process a Status of its own accord.
   bool knows_of_drain = false;
-  bool offers_logs = false;        // It speaks protocol 2.
-  bool offers_tail = false;        // It speaks protocol 4.
-  bool offers_protocol_6 = false;  // It speaks protocol 6. That is kept while it is down.
-  bool is_local = false;           // It is in this node's datacenter.
+  bool offers_logs = false;  // It speaks protocol 2.
+  bool offers_tail = false;  // It speaks protocol 4.
+  bool is_local = false;     // It is in this node's datacenter.
 };
 
 class Peers {
@@ -99,12 +99,11 @@ class Peers {
   /// Whether some peer last reported that it votes for some keys in `epoch`, the stamp of a flush.
   bool has_voter_in(const Stamp& epoch) const;
 
-  /// Whether this node, or a peer that is up, lacks protocol 5.
-  bool lacks_flush_protocol() const;
-  /// Whether this node has protocol 6, and the member had it in its last status.
-  bool offers_protocol_6(NodeId id) const;
-  /// Whether this node has protocol 7, and the peer has offered it on its present link.
-  bool offers_protocol_7(NodeId id) const;
+  /// Whether both this node and the member speak `protocol`, which is 3 or later. A member that is
+  /// down counts with its last status.
+  bool speaks(NodeId id, std::uint32_t protocol) const;
+  /// The same, for all members that are up.
+  bool all_speak(std::uint32_t protocol) const;
   /// Whether all owners of the range are known to have the `memory` store or memcached.
   bool are_caches(const Range& range) const;
 

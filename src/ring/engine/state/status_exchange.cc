@@ -45,6 +45,16 @@ void learn_flushes(NodeContext& node, const NodeStatus& peer) {
   }
 }
 
+std::uint32_t offered_protocol(const NodeStatus& status) {
+  if (status.flushes) {
+    return status.store_format != 0 ? kTransferProtocol : kFlushStampsProtocol;
+  }
+  if (status.offers_flush) {
+    return kFlushProtocol;
+  }
+  return status.offers_tail ? kTailProtocol : 0;
+}
+
 }  // namespace
 
 StatusExchange::StatusExchange(NodeContext& node, Phases& phases, StatusObserver& observer)
@@ -369,7 +379,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     on_peer_changed();
   }
   peer.offers_tail = status.offers_tail;
-  peer.offers_protocol_6 = status.flushes.has_value();
+  peer.protocol = offered_protocol(status);
   peer.store_format = status.store_format;
   const Compatibility compatibility = observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {

@@ -155,7 +155,7 @@ bool RangeReplica::carries_protocol_6(NodeId to) const {
 }
 
 bool RangeReplica::pauses_for_fetches(NodeId leader) const {
-  return node_.peers.offers_protocol_7(leader);
+  return node_.peers.speaks(leader, kTransferProtocol);
 }
 
 bool RangeReplica::is_in_own_datacenter(NodeId node) const {
