@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <fstream>
 #include <string_view>
 #include <utility>
@@ -94,6 +95,18 @@ config::Loaded load_and_check(const CheckOptions& options) {
 }
 
 }  // namespace
+
+std::optional<std::string> advise_on_scripts(const std::vector<std::string>& paths) {
+  CheckOptions options{.paths = paths};
+  if (!settle_check_options(options).empty() || !options.is_lua || !std::ifstream(paths.front())) {
+    return std::nullopt;
+  }
+  const std::string_view library =
+      paths.size() == 1 && is_for_route_library(paths.front()) ? "routelib,proxy_arg=" : "";
+  return fmt::format(
+      "to run a Lua script, write kvferry memcached -l 127.0.0.1:22122 -o proxy_config={}{}",
+      library, shell_word(fmt::to_string(fmt::join(paths, ":"))));
+}
 
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err) {
   const config::Loaded loaded = load_and_check(options);

@@ -27,4 +27,8 @@ int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err);
 /// Takes the arguments after `check`. Returns the exit status, which is 2 for a usage error.
 int run_check(const std::vector<std::string>& arguments);
 
+/// If `paths` are Lua scripts instead of a configuration, returns a sentence with the command that
+/// runs them.
+std::optional<std::string> advise_on_scripts(const std::vector<std::string>& paths);
+
 }  // namespace kvferry::cli

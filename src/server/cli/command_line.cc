@@ -16,6 +16,7 @@
 #include "core/admin/nutcracker_stats.h"
 #include "core/base/number_text.h"
 #include "core/base/result.h"
+#include "server/cli/cli_check.h"
 #include "server/cli/serve.h"
 #include "server/cli/store_flags.h"
 #include "server/stats/version.h"
@@ -322,6 +323,8 @@ CommandLine refuse_word(std::string_view word) {
       word.find_first_of("./") != std::string_view::npos || std::filesystem::exists(word, error);
   if (hint != std::end(kHints)) {
     fmt::print(stderr, "hint: {}\n", hint->text);
+  } else if (const auto advice = advise_on_scripts({std::string(word)})) {
+    fmt::print(stderr, "hint: {}\n", *advice);
   } else if (!word.starts_with('-') && is_file) {
     fmt::print(stderr, "hint: to serve a configuration file, write kvferry -c {}\n", word);
   }

@@ -103,6 +103,9 @@ int run_program(int argc, char** argv) {
     case CommandLine::Action::Serve:
       break;
   }
+  if (const auto advice = advise_on_scripts(line.server.config_paths)) {
+    return fail_start("-c reads YAML files; " + *advice);
+  }
   ServeOptions options = serve_options_of(line);
   if (!line.server.backends.empty()) {
     const auto proxy = describe_proxy(line.server.listen, line.server.backends);

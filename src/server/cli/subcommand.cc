@@ -98,6 +98,19 @@ int Subcommand::refuse(std::string_view mistake) const {
 }
 
 /// -c has no value of its own, so that it may stand anywhere before its file.
+std::string shell_word(std::string_view word) {
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:,-";
+  if (word.find_first_not_of(kPlain) == std::string_view::npos) {
+    return std::string(word);
+  }
+  std::string quoted = "'";
+  for (const char byte : word) {
+    quoted += byte == '\'' ? std::string("'\\''") : std::string(1, byte);
+  }
+  return quoted + "'";
+}
+
 std::vector<Option> with_config_options(std::vector<Option> options,
                                         std::vector<std::string>& operands) {
   options.push_back({"-c", static_cast<bool*>(nullptr)});

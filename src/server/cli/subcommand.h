@@ -43,6 +43,9 @@ struct Subcommand {
   bool allows_dashed_operands = false;  // An unknown word with one dash, such as -1, is an operand.
 };
 
+/// Quotes `word` if necessary, for a command that the user will paste into a shell.
+std::string shell_word(std::string_view word);
+
 /// Returns -c and --config for a subcommand whose operands are its files. They add to those.
 std::vector<Option> with_config_options(std::vector<Option> options,
                                         std::vector<std::string>& operands);

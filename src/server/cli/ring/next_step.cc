@@ -8,6 +8,7 @@
 
 #include "core/base/printable.h"
 #include "server/cli/ring/node_names.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 namespace {
@@ -24,20 +25,6 @@ struct NextStep {
   /// Starting these hosts' nodes loses nothing, so the advice holds only if they cannot return.
   std::vector<std::string> down_hosts{};
 };
-
-/// The names come from other hosts, and the operator pastes them into a shell.
-std::string shell_word(std::string_view word) {
-  constexpr std::string_view kPlain =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_./:,-";
-  if (word.find_first_not_of(kPlain) == std::string_view::npos) {
-    return std::string(word);
-  }
-  std::string quoted = "'";
-  for (const char byte : word) {
-    quoted += byte == '\'' ? std::string("'\\''") : std::string(1, byte);
-  }
-  return quoted + "'";
-}
 
 std::string datacenter_of(const std::string& name) {
   return name.substr(0, name.find('/'));
