@@ -14,6 +14,7 @@ from support.trial_ring import CLIENT_PORT
 
 PORTS = {"listen": CLIENT_PORT, "primary": PRIMARY_PORT, "cluster": CLUSTER_PORT}
 RETRY_SECONDS = 0.1
+DRAIN_SECONDS = 30  # The default of drain_timeout.
 REDIRECTS_MAX = 16  # As in ioredis and redis-py.
 
 
@@ -64,6 +65,7 @@ class Client:
                 time.sleep(RETRY_SECONDS)
                 continue
             strikes = self._connections[node][1] if node in self._connections else node.strikes - node.is_struck
+            began = time.monotonic()
             try:
                 replies = self._exchange(node, commands)
             except OSError as error:
@@ -72,9 +74,11 @@ class Client:
                 self._drop(node)
                 if is_struck:
                     return UNKNOWN
-                # At a change of roles, this port closes a connection only if it has run no unanswered request.
+                # At a change of roles, this port first answers the requests that it has run, unless that takes too long.
                 assert self._use.port == "primary" and isinstance(error, ConnectionError), \
                     "the intact node %s has failed %.60s: %r" % (name_of(node), commands[-2:], error)
+                if time.monotonic() - began >= DRAIN_SECONDS:
+                    return UNKNOWN
                 continue
             if not (errors := errors_in(replies)):
                 self.answered += 1

@@ -1,11 +1,14 @@
 """Plays the plan of a proxy or a cache. A bystander uses a few keys throughout, and must not suffer from the events."""
 
 import contextlib
+import random
 import time
 import types
+from functools import partial
 
+from scenarios.plan import logarithmic
 from support.converging_ring import PATIENCE_SECONDS, Strings
-from support.crowds import HOLDERS, LIMIT_MIB, PAGE, STORE_MIB, UNCOUNTED_MIB, config_of, fill
+from support.crowds import HOLDERS, LIMIT_MIB, MIB, PAGE, STORE_MIB, UNCOUNTED_MIB, config_of, fill
 from support.kvferry import Kvferry
 from support.named_site import PORT, named_site
 from support.process import wait_for, wait_idle
@@ -17,6 +20,8 @@ LISTEN_PORT = 6000
 NAME, HOSTS = "cache.test", ("127.0.0.2", "127.0.0.3")
 NAMED_LIMITS_MIB = sum(holder.named_limit_mib for holder in HOLDERS.values())
 BYSTANDER_KEYS = 20
+CLIENTS_PER_WORKER = 10
+CHURN_KEYS, CHURN_CLIENTS = 20_000, 4
 PAUSE_SECONDS = 0.005
 ANSWER_SECONDS = 0.5  # An answer with a new address stands for 250 ms.
 
@@ -27,10 +32,11 @@ class FrontRun:
     def __init__(self, folder, plan, site, ends: contextlib.ExitStack):
         self.plan, self.site, self.hosts, self.backends = plan, site, list(HOSTS), []
         self.outages, self.is_out = 0, False  # The backend loses its data in each outage.
+        self.churns, self.is_churning = 0, False  # A full cache may evict any new value.
         if plan.role != "cache":
             self._start_backends()
-        self.server = Kvferry(folder, config_of(folder, plan.role, plan.protocol, LISTEN_PORT, (NAME, PORT)), plan.io,
-                              ports=[LISTEN_PORT], prefix=site.files.prefix)
+        config = config_of(folder, plan.role, plan.protocol, LISTEN_PORT, (NAME, PORT))
+        self.server = Kvferry(folder, config, plan.io, "--workers", plan.workers, ports=[LISTEN_PORT], prefix=site.files.prefix)
         ends.callback(self.server.process.kill)
         self.bystander = ends.enter_context(self._connect())
 
@@ -44,12 +50,13 @@ class FrontRun:
     def _visit(self, number: int):
         time.sleep(PAUSE_SECONDS)
         key, value = "mine:%d" % (number % BYSTANDER_KEYS), (b"%d:" % number).ljust(self.plan.value_bytes, b"v")
-        outages, was_out = self.outages, self.is_out
+        outages, was_out, churns, was_churning = self.outages, self.is_out, self.churns, self.is_churning
         is_stored, reply = self.bystander.set(key, value), self.bystander.get(key)
         if was_out or self.outages != outages:
             assert not is_stored or reply in (value, None) or isinstance(reply, ReplyError), "the bystander has read an old value"
         else:
-            assert is_stored and reply == value, "the bystander's write has %s, and its read has got %.100r" % (
+            is_evicted = reply is None and (was_churning or self.churns != churns)
+            assert is_stored and (reply == value or is_evicted), "the bystander's write has %s, and its read has got %.100r" % (
                 "succeeded" if is_stored else "failed", reply)
 
     def crowd(self, event):
@@ -59,6 +66,31 @@ class FrontRun:
             fill([ends.enter_context(Wire(LISTEN_PORT, receive_buffer=4096)) for _ in range(self.plan.clients)],
                  HOLDERS[event.target], lambda: None)
             time.sleep(event.seconds)
+
+    def churn(self, event):
+        """Several clients write more than a cache holds. Every eight bytes of a value name its key, so a mixture shows."""
+        written = []
+
+        def visit(client: Strings, chance: random.Random, _visit: int):
+            number, size = logarithmic(chance, 1, CHURN_KEYS), logarithmic(chance, 8, chance.choice([2000, len(PAGE)]))
+            key, name = "churn:%d" % number, b"%08d" % number
+            value = client.get(key)
+            assert value is None or isinstance(value, bytes) and value == name * (len(value) // 8), \
+                "%s has the value %.100r" % (key, value)
+            assert client.set(key, name * (size // 8)), "a value of %d bytes cannot be stored" % size
+            written.append(size)
+
+        self.is_churning = True
+        self.churns += 1
+        before_kb, end = self.server.process.rss_kb(), time.monotonic() + event.seconds
+        with contextlib.ExitStack() as ends:
+            visits = [partial(visit, ends.enter_context(self._connect()), random.Random(me)) for me in range(CHURN_CLIENTS)]
+            clients = ends.enter_context(Traffic(*visits))
+            while time.monotonic() < end or sum(written) < 4 * STORE_MIB * MIB:
+                clients.wait_progress()
+                growth_mib = self.server.process.rss_kb() - before_kb >> 10
+                assert growth_mib <= STORE_MIB + UNCOUNTED_MIB, "the memory has grown by %d MiB" % growth_mib
+        self.is_churning = False
 
     def reload(self, _event):
         applied = self.server.log().count("configuration applied")
@@ -72,10 +104,12 @@ class FrontRun:
             backend.kill()
         time.sleep(ANSWER_SECONDS + event.seconds)
         self._start_backends()
-        with self._connect() as client:
-            answer = wait_for(lambda: isinstance(reply := client.get("where"), bytes) and reply, PATIENCE_SECONDS,
-                              "the proxy reconnects")
-        assert answer.decode() == self.hosts[0], "the proxy reads from another application's server"
+        # Each worker reconnects by itself, so the clients must reach them all.
+        with contextlib.ExitStack() as ends:
+            for client in [ends.enter_context(self._connect()) for _ in range(CLIENTS_PER_WORKER * self.plan.workers)]:
+                answer = wait_for(lambda: isinstance(reply := client.get("where"), bytes) and reply, PATIENCE_SECONDS,
+                                  "the proxy reconnects")
+                assert answer.decode() == self.hosts[0], "the proxy reads from another application's server"
         self.is_out = False
 
     def move(self, event):

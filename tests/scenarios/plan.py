@@ -15,7 +15,7 @@ STORE_WEIGHTS = {"managed": 62, "redis": 14, "durable": 14, "memory": 10}
 RING_EVENTS = ["stall", "server-stall", "kill", "server-kill", "cut", "restart", "upgrade", "replace", "add", "backup", "scrub",
                "flush"]
 FRONT_EVENTS = ["crowd", "reload", "restart", "move"]
-NAMES = {*PATTERNS, *RING_EVENTS, *FRONT_EVENTS, "leave"}
+NAMES = {*PATTERNS, *RING_EVENTS, *FRONT_EVENTS, "leave", "churn"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,11 +76,12 @@ class FrontPlan:
     protocol: str
     clients: int
     value_bytes: int
+    workers: int
     events: list
 
     def __str__(self) -> str:
-        return "%s for %s, %s, crowds of %d, a bystander with values of %d bytes\n  events: %s" % (
-            self.role, self.protocol, self.io, self.clients, self.value_bytes, ", ".join(map(str, self.events)))
+        return "%s for %s, %s, %d workers, crowds of %d, a bystander with values of %d bytes\n  events: %s" % (
+            self.role, self.protocol, self.io, self.workers, self.clients, self.value_bytes, ", ".join(map(str, self.events)))
 
     def without(self, names: set) -> "FrontPlan":
         return dataclasses.replace(self, events=[event for event in self.events if event.name not in names])
@@ -120,7 +121,10 @@ def _draw_front(chance: random.Random, io: str) -> FrontPlan:
     kinds = FRONT_EVENTS[:2] if role == "cache" else FRONT_EVENTS
     events = [Event(name, chance.choice(crowds) if name == "crowd" else "backend", logarithmic(chance, 50, 2000) / 1000)
               for name in chance.choices(["crowd", *kinds], k=chance.randint(3, 6))]
-    return FrontPlan(io, role, protocol, logarithmic(chance, 4, 100), logarithmic(chance, 16, 8000), events)
+    clients, value_bytes, workers = logarithmic(chance, 4, 100), logarithmic(chance, 16, 8000), chance.randint(1, 3)
+    if chance.random() < 0.6:
+        events.insert(chance.randint(0, len(events)), Event("churn", "keys", logarithmic(chance, 500, 5000) / 1000))
+    return FrontPlan(io, role, protocol, clients, value_bytes, workers, events)
 
 
 def draw(seed: int, megabytes_max: float):

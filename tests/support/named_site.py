@@ -33,7 +33,7 @@ class Site:
 
     def memcached(self, host: str, *options):
         """Starts a server at `host`. Without options, its key "where" holds that host."""
-        server = Process(["memcached", "-l", host, "-p", PORT, "-U", "0", "-t", "1", "-u", "root", *options],
+        server = Process(["memcached", "-l", host, "-p", PORT, "-U", "0", "-t", "1", "-m", "512", "-u", "root", *options],
                          self._folder / (host + ".log"))
         self._cleanup.add(server.kill)
 

@@ -1,6 +1,7 @@
-"""The scenarios of tests/scenarios draw what they promise, and their patterns notice a loss."""
+"""The scenarios of tests/scenarios draw what they promise, their patterns notice a loss, and a few short ones pass."""
 
 import random
+import subprocess
 import types
 from contextlib import closing
 
@@ -9,9 +10,14 @@ import pytest
 from scenarios.client import Client
 from scenarios.patterns import PATTERNS
 from scenarios.plan import NAMES, RingPlan, Use, draw
+from support import namespaces
+from support.kvferry import ROOT, uring_refusal
+from support.process import IS_SANITIZED
 from support.redis import RedisWire
 from support.ring_shapes import SHAPES
 
+# A managed ring, a ring over Redis that grows, and a full cache in each protocol.
+SHORT_SEEDS, SHORT_MEGABYTES = [6, 44, 52, 64], 2
 STEPS, CLIENTS = 100, 2
 # These patterns keep no data for an audit, so their steps must notice.
 CHECKED_IN_STEPS = {"limiter"}
@@ -48,3 +54,15 @@ def test_a_pattern_passes_on_one_server_and_notices_that_it_was_emptied(redis_se
         if name not in WITHOUT_LASTING_DATA:
             with pytest.raises(AssertionError):
                 work() if name in CHECKED_IN_STEPS else pattern.audit(client)
+
+
+@pytest.mark.parametrize("seed", SHORT_SEEDS)
+def test_a_short_seed_passes(seed):
+    plan = draw(seed, SHORT_MEGABYTES)
+    if refusal := namespaces.refusal() or (plan.io == "uring" and uring_refusal()):
+        pytest.skip("this machine cannot play the seed: %s" % refusal)
+    if IS_SANITIZED:
+        pytest.skip("the scenarios judge the memory, which a sanitizer multiplies")
+    done = subprocess.run([ROOT / "tests/scenarios/play", str(seed), "--megabytes", str(SHORT_MEGABYTES)],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and str(plan).splitlines()[0] in done.stdout, done.stdout + done.stderr
