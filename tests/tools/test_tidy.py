@@ -110,7 +110,7 @@ def test_other_edits_are_changes(before, after):
     assert not is_same(before, after)
 
 
-def test_a_fresh_clone_lints_its_last_commit_and_ci_lints_the_whole_submission(repository, monkeypatch):
+def test_a_fresh_clone_lints_its_last_commit_and_ci_lints_the_whole_branch(repository, monkeypatch):
     for name in ("bench/a.cc", "fuzz/b.cc", "tests/c.h"):
         repository.write(name, "int a;\n")
         repository.commit()
@@ -121,7 +121,7 @@ def test_a_fresh_clone_lints_its_last_commit_and_ci_lints_the_whole_submission(r
     assert repository.changed() == ["bench/a.cc", "fuzz/b.cc", "src/untracked.cc", "tests/c.h"]
 
 
-def test_a_finding_in_an_early_commit_of_a_submission_fails_ci(repository, monkeypatch):
+def test_a_finding_in_an_early_commit_of_a_branch_fails_ci(repository, monkeypatch):
     repository.write("src/a.cc", "int* a = 0;\n")
     repository.commit()
     repository.git("update-ref", "refs/remotes/origin/main", repository.commit())

@@ -9,9 +9,9 @@ from lint.cpp_tokens import significant_tokens
 
 CPP_FOLDERS = ("include", "src", "tests", "fuzz", "bench")
 CPP_SUFFIXES = (".cc", ".h")
-# A clone of a submitted branch does not show where the submission began. Its commits were made or rebased shortly before
-# the last one, so CI takes all commits of this period for the submission.
-SUBMISSION_HOURS = 12
+# A clone of one branch does not show where that branch began. Its commits were made or rebased shortly before
+# the last one, so CI lints all commits of this period.
+BRANCH_HOURS = 12
 # The project opens these namespaces only to specialize templates.
 FOREIGN_NAMESPACES = {"std", "fmt", "testing", "nlohmann"}
 
@@ -27,10 +27,10 @@ def resolve(root: Path, revision: str) -> str | None:
     return commit.strip() if commit else None
 
 
-def commit_before_submission(root: Path) -> str | None:
-    """Returns the latest ancestor of HEAD that is SUBMISSION_HOURS older, or None if there is none."""
+def commit_before_branch(root: Path) -> str | None:
+    """Returns the latest ancestor of HEAD that is BRANCH_HOURS older, or None if there is none."""
     head_time = int(git(root, "log", "-1", "--format=%ct") or 0)
-    older = git(root, "rev-list", "-1", "--first-parent", f"--min-age={head_time - SUBMISSION_HOURS * 3600}", "HEAD")
+    older = git(root, "rev-list", "-1", "--first-parent", f"--min-age={head_time - BRANCH_HOURS * 3600}", "HEAD")
     return (older or "").strip() or None
 
 
@@ -45,7 +45,7 @@ def find_base(root: Path) -> str | None:
     merge_base = (git(root, "merge-base", "HEAD", "origin/main") or "").strip()
     if merge_base and merge_base != resolve(root, "HEAD"):
         return merge_base
-    return commit_before_submission(root) if os.environ.get("CI") else resolve(root, "HEAD^")
+    return commit_before_branch(root) if os.environ.get("CI") else resolve(root, "HEAD^")
 
 
 def latest_of(root: Path, base: str, commits: set[str]) -> str:
