@@ -18,7 +18,8 @@ EXAMPLES = Path(__file__).resolve().parents[3] / "examples"
 RING = EXAMPLES / "ring"  # Nodes of a ring; test_ring_command.py and test_ring_lua.py read them.
 API = EXAMPLES / "api"  # Fragments of scripts; test_lua_docs.py and test_routelib_docs.py run them.
 FILES = sorted(file for file in EXAMPLES.rglob("*.yml") if file.parent != RING)
-SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent not in (RING, API))
+# test_readme.py runs routes.lua.
+SCRIPTS = sorted(file for file in EXAMPLES.rglob("*.lua") if file.parent not in (EXAMPLES, RING, API))
 PROGRAMS = sorted(file for file in EXAMPLES.rglob("*") if file.is_file() and not file.suffix)
 EMBED_FILES = sorted([*EXAMPLES.rglob("*.cc"), *EXAMPLES.rglob("*.txt")])
 EMBED_LINES_MAX = 99

@@ -27,7 +27,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
 
-PORTS = [9115, 9116, 11211, 11212, 11213, 11214, 11321, 11322, 11341, 11342, 22121, 22122]
+PORTS = [9115, 9116, 11211, 11212, 11213, 11214, 11311, 11312, 11321, 11322, 11341, 11342, 22121, 22122]
 # Who is not root needs a user namespace as well. They stay who they are in it, as memcached behaves differently for root.
 AS_USER = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
 ENTER = ["unshare", "--net", *AS_USER, "--pid", "--fork", "--kill-child"]
@@ -142,6 +142,29 @@ def test_the_quick_start_has_a_dashboard_even_if_its_port_is_taken():
 def test_the_proxy_without_a_file_stores_and_reads():
     servers = start(document_block(README, "backends"), "backends", 11212, 11213, 22121, 9116)
     check_session(servers, document_block(README, "backends-client"))
+
+
+def test_the_route_answers_what_it_says():
+    servers = start(document_block(README, "route"), "route", 11311, 11312, 22122)
+    check_session(servers, document_block(README, "route-client"))
+    _, printed = (ROOT / "examples/routes.lua").read_text().split("\n", 1)
+    assert "```lua\n%s```" % printed in README.read_text()
+
+
+@pytest.mark.parametrize("flag", ["", "-c"])
+@pytest.mark.parametrize("script", ["routes.lua", "lua/zone_failover.lua"])
+def test_a_script_in_place_of_a_configuration_prints_the_command_that_runs_it(tmp_path, flag, script):
+    file = shutil.copy(ROOT / "examples" / script, tmp_path / "my script.lua")
+    said = run_script("! build/release/kvferry %s '%s'" % (flag, file))
+    command = "build/release/" + re.search(r"write (kvferry .*)", said)[1] + ",proxy_arg=east" * (script != "routes.lua")
+    assert "password" not in said
+    assert run_script(start(command, "advice", 22122) + r"printf 'mn\r\nquit\r\n' | nc 127.0.0.1 22122") == "MN\n"
+
+
+def test_the_durable_store_answers_what_it_says(tmp_path):
+    command = document_block(README, "durable").replace("build/data", str(tmp_path / "data"))
+    check_session(start(command, "durable", 11214), document_block(README, "durable-client"))
+    assert os.listdir(tmp_path / "data")
 
 
 def test_the_lua_example_stores_and_reads():
