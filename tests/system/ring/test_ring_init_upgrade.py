@@ -1,6 +1,6 @@
 """A ring from the `ring init` of the previous release is upgraded node by node under load, and no node has to recover.
 
-KVFERRY_OLD_BINARY names that release, which must be 0.4.0 or later.
+KVFERRY_OLD_BINARY names that release, which must be 0.4.0 or later, and 0.6.0 or later for the managed store.
 """
 
 import contextlib
@@ -35,7 +35,7 @@ def old_ring(folder, store: str, layout="one_range"):
 
 
 @pytest.mark.parametrize("restart", [restarted, upgraded_in_place])
-@pytest.mark.parametrize("store", ["durable", "redis"])
+@pytest.mark.parametrize("store", ["durable", "redis", "managed"])
 def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, store, restart):
     acknowledged = {}
 
@@ -72,8 +72,9 @@ def test_an_upgrade_under_load_loses_nothing_and_causes_no_recovery(tmp_path, st
         assert not ring.logged(RECOVERY, DOUBT)
 
 
-@pytest.mark.parametrize("store, layout", [("durable", "two_sites"), ("redis", "two_sites"), ("durable", "several_ranges")])
-def test_a_larger_ring_is_upgraded_and_goes_back_under_load(tmp_path, store, layout):
+@pytest.mark.parametrize("store, layout", [("durable", "two_sites"), ("redis", "two_sites"), ("durable", "several_ranges"),
+                                           ("durable", "one_range"), ("managed", "one_range"), ("managed", "two_sites")])
+def test_a_ring_is_upgraded_and_goes_back_under_load(tmp_path, store, layout):
     with old_ring(tmp_path, store, layout) as ring:
         clients = [ring.serial_client(node, "DC_EACH_SAFE_QUORUM", STRINGS) for node in ring.nodes[::2]]
         with SerialWorkload(clients, STORE_FORMS, pause_seconds=2 * PAUSE_SECONDS) as history, history.disturbed():
