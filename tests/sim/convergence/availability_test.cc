@@ -154,6 +154,22 @@ TEST_P(LogAvailability, AReadInAnotherDatacenterWaitsBehindAWideCommand) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(LogAvailability, APeerIsNotDownDuringAPauseThatBeganAfterItWasAsked) {
+  LogStage stage(GetParam(), real_layout());
+  const auto count_down = [&] {
+    return std::ranges::count(stage.report(0).members, Condition::Down, &MemberReport::condition);
+  };
+  stage.simulation.faults().inject(Fault::Freeze, stage.node(1), Millis(40'000));
+  stage.run_for(Millis(2'000));
+  stage.forge(1, 0, log::Busy{10'000});
+  stage.run_for(Millis(6'000));
+  EXPECT_EQ(count_down(), 0);
+  stage.run_for(Millis(20'000));
+  EXPECT_EQ(count_down(), 1);
+  stage.run_for(Millis(13'000));
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(LogAvailability, ARollingRestartFailsNothing) {
   LogStage stage(GetParam(), real_layout());
   for (MemberIndex seat = 0; seat < 3; ++seat) {

@@ -248,6 +248,12 @@ void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
       took >= node_.settings.log.election_timeout) {
     on_peer_changed();
   }
+  // The request's timeout could not allow for a pause that the peer has announced since then.
+  if (reply == nullptr && peer.is_greeted && took >= node_.settings.status_interval &&
+      took < node_.grace.pause_of(id, now)) {
+    exchange(id);
+    return;
+  }
   if (reply == nullptr || !is_well_formed(*reply)) {
     peer.is_greeted = false;
     if (peer.link == LinkState::Up) {
