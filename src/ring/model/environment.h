@@ -105,6 +105,8 @@ class Network {
   virtual void reset(NodeId peer) = 0;
   /// The peer is known to run, so the next connection attempt should not wait for its back-off.
   virtual void reconnect_now(NodeId peer) = 0;
+  /// The peer has announced a pause, so a connection on which it answers nothing has not failed.
+  virtual void excuse_silence(NodeId /*peer*/) {}
 
  protected:
   ~Network() = default;

@@ -111,6 +111,8 @@ class PeerLink final : public net::StreamHandler {
   void stop();
   /// Treats an established connection as lost, so that the next one observes the back-off.
   void abandon(std::string_view reason);
+  /// Forgets the timeouts so far, because the peer is known to be alive.
+  void excuse_silence() noexcept { silent_since_.reset(); }
   /// Reports that the peer may be back. A link that is down tries again now, or backoff_min after
   /// its last attempt, and its back-off starts from the beginning.
   void retry_soon();

@@ -120,6 +120,14 @@ void PeerNetwork::run_resets() {
   }
 }
 
+void PeerNetwork::excuse_silence(NodeId peer) {
+  if (const auto connections = peers_.find(peer); connections != peers_.end()) {
+    for (const auto& link : connections->second.links) {
+      link->connection().excuse_silence();
+    }
+  }
+}
+
 void PeerNetwork::reconnect_now(NodeId peer) {
   if (const auto connections = peers_.find(peer); connections != peers_.end()) {
     for (const auto& link : connections->second.links) {

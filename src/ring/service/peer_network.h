@@ -46,6 +46,7 @@ class PeerNetwork final : public Network {
   std::size_t take_arriving_bytes() override { return base::take_largest_arrival(); }
   void reset(NodeId peer) override;
   void reconnect_now(NodeId peer) override;
+  void excuse_silence(NodeId peer) override;
   /// Calls reconnect_now() for every peer.
   void retry_all();
 

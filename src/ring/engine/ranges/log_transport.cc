@@ -325,6 +325,9 @@ void LogTransport::deliver(LogFrame frame) {
     coordinator_.on_message(ballot, std::move(frame.message));
   } else if (const auto* const busy = std::get_if<log::Busy>(&frame.message)) {
     node_.grace.on_busy(frame.header.sender, base::Millis(busy->pause_ms), node_.environment.now());
+    if (busy->pause_ms != 0) {
+      node_.network.excuse_silence(frame.header.sender);
+    }
   } else if (const auto* const turn = std::get_if<log::Turn>(&frame.message)) {
     if (!coordinator_.on_turn(turn->ticket)) {
       send(ballot, frame.header.sender, log::Withdrawal{turn->ticket});

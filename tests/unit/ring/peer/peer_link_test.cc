@@ -178,6 +178,15 @@ TEST_P(PeerLinkTest, GivesUpAPeerThatIsSilent) {
   EXPECT_EQ(reasons, std::vector<std::string>{"the peer has stopped responding"});
 }
 
+TEST_P(PeerLinkTest, KeepsASilentPeerThatIsExcused) {
+  connect_raw({.silence_max = base::Millis(30)});
+  const Outcome& late = send(kGet, base::Millis(10));
+  await(late);
+  link->excuse_silence();
+  rig.run_for(base::Millis(60));
+  EXPECT_TRUE(reasons.empty());
+}
+
 TEST_P(PeerLinkTest, FailsWhatALostConnectionOwesAndConnectsAgain) {
   connect_raw({.backoff_min = base::Millis(10)});
   const Outcome& lost = send(kGet);
