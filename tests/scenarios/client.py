@@ -1,5 +1,7 @@
 """An application's client of a ring. It finds a node as its library would, and judges each error."""
 
+import dataclasses
+import math
 import random
 import time
 
@@ -15,11 +17,26 @@ from support.trial_ring import CLIENT_PORT
 PORTS = {"listen": CLIENT_PORT, "primary": PRIMARY_PORT, "cluster": CLUSTER_PORT}
 RETRY_SECONDS = 0.1
 DRAIN_SECONDS = 30  # The default of drain_timeout.
+PAUSE_SECONDS_MAX, WIDE_KEYS = 30, 200_000
 REDIRECTS_MAX = 16  # As in ioredis and redis-py.
 
 
+@dataclasses.dataclass
+class WideCommand:
+    began: float
+    ended: float = math.inf
+
+    def excuses(self, began: float) -> bool:
+        """Whether a request that began then has met this command after its pause. Followers apply it after its reply."""
+        lasted = min(self.ended, time.monotonic()) - self.began
+        return lasted > PAUSE_SECONDS_MAX and began < self.ended + lasted
+
+
 class Client:
-    """Only a node that an event has struck may fail a request, whose outcome is then UNKNOWN. Any other error is raised."""
+    """Only a node that an event has struck may fail a request, whose outcome is then UNKNOWN. Any other error is raised.
+
+    The guarantees name one exception: a wide command that has lasted longer than a pause may fail any request beside it.
+    """
 
     def __init__(self, ring, use, chance: random.Random):
         self.sent_bytes = self.answered = 0
@@ -52,6 +69,9 @@ class Client:
         self.sent_bytes += connection.send(*commands)
         return [connection.receive() for _ in commands]
 
+    def _is_excused(self, node, strikes: int, began: float) -> bool:
+        return node.is_struck or node.strikes != strikes or any(each.excuses(began) for each in self._ring.wide_commands)
+
     def _drop(self, node):
         self._node = None
         if node in self._connections:
@@ -70,9 +90,9 @@ class Client:
                 replies = self._exchange(node, commands)
             except OSError as error:
                 # An idle connection may date from before an event.
-                is_struck = node.is_struck or node.strikes != strikes
+                is_excused = self._is_excused(node, strikes, began)
                 self._drop(node)
-                if is_struck:
+                if is_excused:
                     return UNKNOWN
                 # At a change of roles, this port first answers the requests that it has run, unless that takes too long.
                 assert self._use.port == "primary" and isinstance(error, ConnectionError), \
@@ -86,15 +106,21 @@ class Client:
             if errors[0].startswith("MOVED ") and self._use.port == "cluster":
                 self._node = self._ring.node_at(errors[0].split()[2].rpartition(":")[0])
                 continue
-            is_struck = node.is_struck or node.strikes != strikes
+            is_excused = self._is_excused(node, strikes, began)
             self._drop(node)
-            if is_struck:
+            if is_excused:
                 return UNKNOWN
             raise ReplyError("the intact node %s has answered %.60s with: %s" % (name_of(node), commands[-2:], errors[0]))
         raise AssertionError("no node has taken %.60s in %d attempts" % (commands[-2:], REDIRECTS_MAX))
 
     def call(self, *words):
-        return self._run((words,))
+        wide = WideCommand(time.monotonic())
+        if len(words) > WIDE_KEYS:
+            self._ring.wide_commands.append(wide)
+        try:
+            return self._run((words,))
+        finally:
+            wide.ended = time.monotonic()
 
     def atomically(self, *commands):
         """Returns the replies of a transaction."""

@@ -49,7 +49,7 @@ class ScenarioRing(GrowingRing):
         self.copy_room = sum(each.copies * each.copy_factor * size for each, size in sizes.items() if each.needs_types)
         self.maxmemory = self.data_bytes * 4 // 3 + SPARE_BYTES + (self.copy_room if plan.shape.store == "redis" else 0)
         self.memory_limit = (256 if self.data_bytes < 32 * MIB else 1024) * MIB
-        self.all_nodes = []
+        self.all_nodes, self.wide_commands = [], []
         options = ["--home", HOME, *["--cluster"] * any(use.port == "cluster" for use in plan.uses),
                    *["--order-remote-writes"] * any(use.datacenter != "dc1" for use in plan.uses)]
         super().__init__(folder, plan.io, plan.shape.store, LAYOUTS[plan.shape.layout], options)
