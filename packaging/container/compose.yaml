@@ -14,8 +14,8 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 2m
   healthcheck:
-    # A node without a quorum turns this client away.
-    test: [CMD, redis-cli, -e, -p, "8102", PING]
+    # A read needs a quorum, whereas a node that is starting answers PING without one.
+    test: [CMD, redis-cli, -e, -p, "8102", EXISTS, health-check]
     interval: 5s
     timeout: 3s
     start_period: 1m

@@ -89,6 +89,10 @@ def test_the_services_form_a_ring_whose_volumes_keep_its_data(tmp_path, cleanup)
     for container in containers:
         container.start()
         cleanup.add(container.kill)
+        if container is first:
+            with first.host.entered():
+                first.process.wait_listening(8102)
+            assert not first.is_healthy(), "one node of three has no quorum"
     wait_healthy(*containers)
     assert first.ask("RPUSH", "jobs", "one") == 1
     assert "NOAUTH" in str(second.ask("LLEN", "jobs", login=()))
