@@ -148,9 +148,12 @@ void Node::on_store_ready() {
 
 Compatibility Node::absorb_status(NodeId sender, const NodeStatus& status) {
   // A leader without its store leads no more. Its followers must not wait for the end of a pause:
-  // it would return first, without its tail, and they would all have to copy.
+  // it would return first, without its tail, and they would all have to copy. They do wait for an
+  // ordinary election timeout, so that this store can reopen before a fatal request breaks the
+  // next.
   const NodeStatus* const last = context.peers.status(sender);
-  if (last != nullptr && last->is_store_ready && !status.is_store_ready) {
+  if (last != nullptr && last->is_store_ready && !status.is_store_ready &&
+      context.grace.pause_of(sender, context.environment.now()) != base::Millis(0)) {
     logs.on_node_down(sender);
   }
   return protocol.absorb(sender, status);
