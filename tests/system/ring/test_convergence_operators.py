@@ -27,6 +27,7 @@ KEYS = 200
 CONVERGING = {"convergence": "on", "read_consistency": "DC_QUORUM", "write_consistency": "DC_QUORUM"}
 SERVING = json.loads((ROOT / "fuzz/corpus/convergence_report/on").read_text())
 SERVING.update({job: {"running": False, "done": 0, "total": 0, "runs": 0} for job in ("repair", "recovery", "scrub", "handover")})
+SILENCE = object()
 
 
 def ring_command(*words, **options):
@@ -62,6 +63,9 @@ class ScriptedConsole(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         reports = self.server.reports
         body = reports.pop(0) if len(reports) > 1 else reports[0]
+        if body is SILENCE:
+            self.rfile.read()  # It ends when the client gives up.
+            return
         self.answer(*(body if isinstance(body, tuple) else (200, json.dumps(body))))
 
     def do_POST(self):
@@ -75,7 +79,7 @@ class ScriptedConsole(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def console(cleanup):
-    """console(*reports) starts a scripted console. A report is a dictionary, or a status and a body."""
+    """console(*reports) starts a scripted console. A report is a dictionary, a status and a body, or SILENCE."""
     def start(*reports, verdict=(200, "OK\r\n"), path=None):
         if path:
             server = socketserver.UnixStreamServer(str(path), ScriptedConsole)
@@ -164,6 +168,12 @@ def test_progress_is_one_line_on_a_terminal(console, cleanup):
         shown += os.read(screen, 4096)
     assert b"\r\x1b[Krepair: 75 % (3 of 4 segments)" in shown
     assert shown.count(b"\n") == 2
+
+
+def test_a_command_waits_for_a_node_that_pauses(console):
+    """Two requests without an answer take ten seconds, which a DEL of a million keys can take on a busy machine."""
+    done = ring_command("repair", console(*REPAIR[:2], SILENCE, SILENCE, *REPAIR[2:]).address)
+    assert (done.returncode, done.stderr) == (0, "") and "repair: the node does not answer" in done.stdout
 
 
 def test_a_refusal_is_passed_on(console):

@@ -16,6 +16,7 @@
 #include "core/base/check.h"
 #include "core/base/printable.h"
 #include "ring/gossip/node_config.h"
+#include "ring/model/grace.h"
 #include "ring/node/convergence_json.h"
 #include "server/cli/ring/change_preview.h"
 #include "server/cli/ring/console_client.h"
@@ -240,7 +241,10 @@ class NodeSession {
       const auto status = client_.status();
       const base::SteadyTime now = std::chrono::steady_clock::now();
       if (!status) {
-        if (now - reported_at >= kNodeSilenceMax) {
+        // A node that is silent, unlike one that is gone, may be at work on a wide command.
+        const bool may_be_busy = status.error().code() == base::ErrorCode::TimedOut;
+        if (now - reported_at >=
+            kNodeSilenceMax + (may_be_busy ? convergence::kPauseMax : base::Millis(0))) {
           return give_up(kExitNoReport, status.error().text());
         }
         line_.update(fmt::format("{}: the node does not answer", request_.verb), now);
