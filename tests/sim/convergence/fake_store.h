@@ -85,6 +85,7 @@ struct StoreServer {
   std::optional<StoreImage> set_aside{};
   unsigned refills = 0;
   unsigned listings = 0;
+  unsigned listing_gaps = 0;  // Each would cost a durable store another scan.
 
   StoreLimits limits{};
 

@@ -30,6 +30,7 @@ void FakeStore::list(std::span<const std::uint16_t> segments, Done<Listing> done
   auto on_end = [all, done = std::move(done)]() mutable { done(std::move(*all)); };
   const auto wave = OpenWave<Listing>::start(segments.size(), {on_segment, std::move(on_end)});
   for (std::size_t i = 0; i < segments.size(); ++i) {
+    server_.listing_gaps += i != 0 && segments[i] != segments[i - 1] + 1 ? 1U : 0U;
     list_segment(segments[i], wave->part_for(i));
   }
 }

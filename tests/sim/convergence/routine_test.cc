@@ -78,6 +78,22 @@ TEST_P(Routine, ARingOnSlowDisksServesAgainAfterAFlush) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Routine, ANodeListsScatteredKeysWithoutSmallGaps) {
+  Layout layout = real_layout();
+  layout.settings.segment_bits = 5;
+  LogStage stage(GetParam(), layout);
+  for (char name = 'a'; name <= 'd'; ++name) {
+    stage.ask(0, Kind::Set, {&name, 1});
+  }
+  stage.run_for(Millis(3'000));
+  auto& server = stage.node(1).server;
+  server.listings = server.listing_gaps = 0;
+  stage.simulation.faults().inject(Fault::Join, stage.node(0), Millis(0));
+  stage.await("a listing", [&] { return server.listings != 0; });
+  EXPECT_EQ(server.listing_gaps, 0U);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Routine, ANodeWithFewKeysListsThemInFewSteps) {
   Layout layout = real_layout();
   layout.settings.segment_bits = 12;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "ring/engine/state/join.h"
@@ -14,6 +15,9 @@ namespace {
 
 /// Recovery waits for a rebuild, so it lists several groups of segments at once.
 constexpr std::uint32_t kRebuildLanes = 4;
+/// A listing skips empty segments only in blocks of this many, because each gap costs a durable
+/// store another scan, and its saves wait meanwhile.
+constexpr std::size_t kSegmentsPerGap = 16;
 
 std::uint64_t record_hash(std::uint64_t key_hash, const Version& version) {
   const auto packed = pack_version(version);
@@ -149,7 +153,9 @@ void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
   const bool skips_empty = are_counts_exact_ && state_.is_ready();
   std::vector<std::uint16_t> needed;
   std::ranges::copy_if(segments, std::back_inserter(needed), [&](std::uint16_t segment) {
-    return !skips_empty || counts_[segment] != 0;
+    const auto block = std::span(counts_).subspan(segment - (segment % kSegmentsPerGap));
+    return !skips_empty || std::ranges::any_of(block | std::views::take(kSegmentsPerGap),
+                                               [](auto count) { return count != 0; });
   });
   if (needed.empty()) {
     node_.environment.after(base::Millis(0), [done = std::move(done)]() mutable {
