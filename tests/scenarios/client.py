@@ -110,7 +110,8 @@ class Client:
             self._drop(node)
             if is_excused:
                 return UNKNOWN
-            raise ReplyError("the intact node %s has answered %.60s with: %s" % (name_of(node), commands[-2:], errors[0]))
+            raise ReplyError("the intact node %s has answered %.60s after %.1f s with: %s"
+                             % (name_of(node), commands[-2:], time.monotonic() - began, errors[0]))
         raise AssertionError("no node has taken %.60s in %d attempts" % (commands[-2:], REDIRECTS_MAX))
 
     def call(self, *words):

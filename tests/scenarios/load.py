@@ -4,6 +4,7 @@ import random
 import threading
 import time
 from contextlib import closing
+from datetime import datetime, timezone
 
 from scenarios.client import Client
 from scenarios.patterns import PATTERNS
@@ -47,7 +48,7 @@ class Load:
                 rest = max(pause, (client.sent_bytes - sent) / PATTERN_BYTES_PER_SECOND_MAX) - (time.monotonic() - began)
                 self._is_over.wait(rest * 2 * chance.random())
         except Exception as failure:
-            failure.add_note("in a client of " + pattern.use.name)
+            failure.add_note("in a client of %s, at %s" % (pattern.use.name, datetime.now(timezone.utc).strftime("%H:%M:%S.%f")[:-3]))
             self.failures.append(failure)
         finally:
             client.close()
