@@ -60,12 +60,14 @@ void Leader::on_submission(Submission submission) {
   const Tuning& tuning = context_.tuning;
   const Tail& tail = context_.journal.tail();
   const Entry* const entry = submission.is_read ? nullptr : tail.find(submission.id);
-  // A retry of an open attempt is dropped, so that it does not run twice. The answer to that
-  // attempt serves both.
-  if (open_.contains(submission.id) || submission.id == SubmissionId{}) {
+  if (submission.id == SubmissionId{}) {
     return;
   }
-  if (entry != nullptr && tuning.has(Safeguard::StoredReplies)) {
+  if (open_.contains(submission.id)) {
+    // A retry of an open attempt must not run too. It needs a refusal of its own, because the
+    // coordinator knows that a write has not run only once each attempt has been refused.
+    answer(submission.id, Answer::Kind::Refused);
+  } else if (entry != nullptr && tuning.has(Safeguard::StoredReplies)) {
     // An earlier attempt has run, perhaps under another leader. The retry must not run again, so it
     // gets that attempt's replies, once the entry is committed.
     ++context_.counters.stored_replies;

@@ -257,8 +257,10 @@ TEST(LogLeader, DoesNotExecuteARetryWhoseFirstAttemptIsStillRunning) {
   rig.node(1).is_stalled = true;
   rig.submit(1, 1, "INCR");
   rig.submit(1, 1, "INCR");
+  EXPECT_EQ(rig.last_sent<Answer>(1, rig::kCoordinator).kind, Answer::Kind::Refused);
   rig.node(1).is_stalled = false;
   rig.run();
+  EXPECT_EQ(rig.last_sent<Answer>(1, rig::kCoordinator).kind, Answer::Kind::Done);
   EXPECT_EQ(rig.node(1).executed, Texts{"INCR"});
 }
 

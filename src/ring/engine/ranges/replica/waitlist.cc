@@ -72,10 +72,12 @@ void Waitlist::on_submission(log::Submission submission, base::SteadyTime now) {
     waiter.changed_at = now;
     waiter.is_late = false;
     active_[waiter.rank] = &waiter;
-  } else if (waiter.state != State::Held) {
-    // It has been answered before. The log knows that reply, or gives the attempt an entry now.
-    ports_.admit(std::move(submission));
+    return;
   }
+  // If it has been answered before, the log knows that reply, or gives the attempt an entry now. A
+  // retry of the held one must get a refusal, as in the log, and no leader accepts term 0.
+  submission.term = waiter.state == State::Held ? log::Term() : submission.term;
+  ports_.admit(std::move(submission));
 }
 
 Waitlist::Lines::iterator Waitlist::first_line_of(std::string_view key) {

@@ -33,6 +33,7 @@ class WaitlistTest : public testing::Test {
                        .since = ticket,
                        .is_repeated = is_repeated});
     return {.id = {ticket, ++number_},
+            .term = 1,
             .requests = encode(LogRequest{LogRequest::Kind::Attempt, keys_, command}),
             .is_compound = true};
   }
@@ -78,7 +79,9 @@ class WaitlistTest : public testing::Test {
                       },
                   .admit =
                       [this](log::Submission&& submission) {
-                        events_ += "admit" + std::to_string(submission.id.coordinator);
+                        const bool is_refused = submission.is_compound && submission.term == 0;
+                        events_ += is_refused ? "refuse" : "admit";
+                        events_ += std::to_string(submission.id.coordinator);
                       },
                   .answer_miss =
                       [this](const log::Submission& /*submission*/, const Attempt& missed) {
@@ -96,6 +99,13 @@ TEST_F(WaitlistTest, HoldsANewcomerBehindTheCalledWaiter) {
   EXPECT_EQ(events_after(), "call1");
   list_.on_submission(attempt(1), now_);
   EXPECT_EQ(events_after(), "admit1admit2");
+}
+
+TEST_F(WaitlistTest, RefusesARetryOfTheAttemptThatItHolds) {
+  const log::Submission submission = attempt(1);
+  list_.on_submission(submission, now_);
+  list_.on_submission(submission, now_);
+  EXPECT_EQ(events_after(), "refuse1admit1");
 }
 
 TEST_F(WaitlistTest, CallsNobodyElseAfterAMiss) {
