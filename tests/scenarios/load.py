@@ -48,7 +48,8 @@ class Load:
                 rest = max(pause, (client.sent_bytes - sent) / PATTERN_BYTES_PER_SECOND_MAX) - (time.monotonic() - began)
                 self._is_over.wait(rest * 2 * chance.random())
         except Exception as failure:
-            failure.add_note("in a client of %s, at %s" % (pattern.use.name, datetime.now(timezone.utc).strftime("%H:%M:%S.%f")[:-3]))
+            now = datetime.now(timezone.utc).time().isoformat("milliseconds")
+            failure.add_note("in a client of %s, at %s" % (pattern.use.name, now))
             self.failures.append(failure)
         finally:
             client.close()
