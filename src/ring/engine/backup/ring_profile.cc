@@ -6,6 +6,7 @@
 
 #include "ring/engine/ranges/founding/protocol_switch.h"
 #include "ring/engine/ranges/log_directory.h"
+#include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
