@@ -25,6 +25,9 @@ constexpr std::size_t kThreads = 4;
 constexpr std::uint32_t kSharedKeys = 400;
 constexpr std::uint32_t kOwnKeys = 300;
 constexpr std::size_t kStepsPerThread = 3000;
+constexpr std::size_t kStepsPerThreadMax = 10 * kStepsPerThread;
+constexpr std::size_t kHitsWanted = 150;
+constexpr std::size_t kSwapsWanted = 50;
 constexpr std::uint32_t kExptimeMax = 6;
 constexpr std::size_t kStampBytes = 40;
 
@@ -65,8 +68,13 @@ class Actor {
   Actor(Store& store, std::atomic<std::uint32_t>& clock, std::uint32_t number)
       : store_(store), clock_(clock), number_(number), random_(number + 1) {}
 
+  /// The scheduler decides how many keys this thread finds between the others' flushes, so the
+  /// thread goes on until it has checked enough of them.
   void run() {
-    for (std::size_t i = 0; i < kStepsPerThread && fault_.empty(); ++i) {
+    for (std::size_t i = 0; i < kStepsPerThreadMax && fault_.empty(); ++i) {
+      if (i >= kStepsPerThread && hits_ > kHitsWanted && swaps_ > kSwapsWanted) {
+        return;
+      }
       step();
     }
   }
@@ -303,8 +311,8 @@ TEST_P(StoreThreads, SeeWholeValuesThatNeverGoBack) {
 
   for (const Actor& actor : actors) {
     EXPECT_EQ(actor.fault(), "");
-    EXPECT_GT(actor.hits(), kStepsPerThread / 20);
-    EXPECT_GT(actor.swaps(), 50U);
+    EXPECT_GT(actor.hits(), kHitsWanted);
+    EXPECT_GT(actor.swaps(), kSwapsWanted);
   }
   const StoreStats stats = store.snapshot();
   EXPECT_GT(stats.evictions, 10U);
