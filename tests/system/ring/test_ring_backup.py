@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from support import namespaces, redis_programs
+from support.backlog import figure
 from support.converging_ring import ConvergingRing, name_of, write_every_type
 from support.kvferry import program
 from support.ports import free_port
@@ -229,6 +230,22 @@ def test_expiring_hash_fields_survive_and_only_they_tie_a_hash_to_its_server_ver
             assert reader.value("DEL", "hash") == 1
             error = fails("restore", earlier.nodes[0], "--replace", operand)
             assert ("expiring fields" if operand is file else "'hash'") in error and "Nothing was restored" in error
+
+
+@pytest.mark.parametrize("kind", redis_programs.CURRENT)
+def test_the_check_of_a_large_stream_tries_its_format_without_loading_it(start, file, kind):
+    if not redis_programs.program(kind):
+        pytest.skip("%s is not on the PATH" % redis_programs.CURRENT[kind].title)
+    ring, earlier = (start(ONE_NODE, store=lambda folder, name=name: RedisServer(folder, kind=name)) for name in (kind, "reference"))
+    node = ring.nodes[0]
+    with ring.client(node) as client:
+        assert all(client.value("XADD", "events", "*", "text", os.urandom(100_000)) for _ in range(80))
+    succeeds("backup", node, file)
+    before = figure(node, "total_net_input_bytes")
+    succeeds("restore", node, "--check", file)
+    assert figure(node, "total_net_input_bytes") - before < file.stat().st_size / 4
+    error = fails("restore", earlier.nodes[0], file)
+    assert "does not take the key 'events'" in error and "Nothing was restored" in error
 
 
 def test_undeclared_keys_of_scripts_are_saved_by_a_follower_and_fail_a_sole_replica(start, file):

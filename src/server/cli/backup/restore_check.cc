@@ -1,6 +1,7 @@
 #include "server/cli/backup/restore_check.h"
 
 #include <algorithm>
+#include <climits>
 #include <set>
 #include <utility>
 #include <vector>
@@ -22,6 +23,8 @@ namespace {
 
 /// Every store takes a key and a string of this size together.
 constexpr std::size_t kUntriedItemBytesMax = 512;
+/// All replicas load a trial at the same time, so a larger DUMP would pause a ring that is serving.
+constexpr std::size_t kTriedDumpBytesMax = std::size_t{1} << 20;
 /// A server may hold a collection in this fraction of its encoded size.
 constexpr std::size_t kCollectionShrinkMax = 4;
 
@@ -50,6 +53,39 @@ bool has_expiring_field(std::string_view triples) {
 
 bool has_encoding(const convergence::BackupKey& key, convergence::Encoding encoding) {
   return key.encoding == static_cast<std::uint8_t>(encoding);
+}
+
+/// Returns the checksum that ends a DUMP, which is the CRC-64 of Jones.
+std::uint64_t dump_checksum(std::string_view bytes) {
+  constexpr std::uint64_t kReflectedPolynomial = 0x95ac9329ac4bc9b5;
+  std::uint64_t sum = 0;
+  for (const char byte : bytes) {
+    sum ^= static_cast<unsigned char>(byte);
+    for (int bit = 0; bit < CHAR_BIT; ++bit) {
+      sum = (sum >> 1U) ^ ((sum & 1U) * kReflectedPolynomial);
+    }
+  }
+  return sum;
+}
+
+std::string_view version_of_dump(std::string_view dump) {
+  return dump.substr(dump.size() - convergence::kDumpFooterBytes, 2);
+}
+
+/// Returns what a server must be able to read if it is to read `dump`. A server that accepts a
+/// version knows all its types but those of modules, so an empty string can stand for a large
+/// value.
+std::string sample_of_dump(std::string_view dump) {
+  constexpr char kModuleType = 7;
+  if (dump.size() <= kTriedDumpBytesMax || dump.front() == kModuleType) {
+    return std::string(dump);
+  }
+  std::string sample = std::string(2, '\0') + std::string(version_of_dump(dump));
+  const std::uint64_t sum = dump_checksum(sample);
+  for (std::size_t i = 0; i < sizeof sum; ++i) {
+    sample += static_cast<char>(sum >> (i * CHAR_BIT));
+  }
+  return sample;
 }
 
 }  // namespace
@@ -138,27 +174,22 @@ void RestoreCheck::consider_for_trial(const convergence::BackupKey& key) {
   if (!is_dump && (string_store_.empty() || bytes <= kUntriedItemBytesMax)) {
     return;
   }
-  std::string kind;
-  if (is_dump) {
-    kind = key.value.substr(key.value.size() - convergence::kDumpFooterBytes, 2);
-    kind += key.value.front();
-  }
-  Trial& trial = trials_[kind];
+  Trial& trial =
+      trials_[is_dump ? std::string(version_of_dump(key.value)) + key.value.front() : ""];
   if (trial.bytes != 0 && (is_dump ? bytes >= trial.bytes : bytes <= trial.bytes)) {
     return;
   }
   // A store's limit covers the key and the value together.
   std::string name = trial_key_;
   name.resize(std::max(name.size(), key.key.size()), '-');
+  const std::string value =
+      is_dump ? sample_of_dump(key.value) : std::string(key.value.substr(0, bytes - name.size()));
   trial = {.subject = fmt::format("{} ({}{})", key_text(key.database, key.key),
                                   base::size_text(key.value.size()),
                                   is_dump ? " in the DUMP format of its server's version" : ""),
            .bytes = bytes,
            .chunk = convergence::encode(convergence::BackupKey{
-               .key = name,
-               .encoding = key.encoding,
-               .flags = key.flags,
-               .value = is_dump ? key.value : key.value.substr(0, bytes - name.size())})};
+               .key = name, .encoding = key.encoding, .flags = key.flags, .value = value})};
 }
 
 std::string RestoreCheck::add_key(const convergence::BackupKey& key) {

@@ -33,7 +33,7 @@ class RestoreCheck {
   std::string add_key(const convergence::BackupKey& key);
   /// Refuses if the added keys exceed a rack's capacity even without any overhead.
   std::string check_capacity() const;
-  /// Returns the largest string, the smallest DUMP of each type and version, and an expiring field.
+  /// Returns the largest string, a small DUMP for each type and version, and an expiring field.
   const std::map<std::string, Trial>& trials() const noexcept { return trials_; }
 
  private:
