@@ -13,6 +13,7 @@ import time
 UNKNOWN = object()
 BATCH_BYTES, BATCH_ITEMS = 256_000, 2000
 CLOCK_SLACK_SECONDS = 1.0
+DELETE_ATTEMPTS_MAX = 10
 PADDING = random.Random(0).randbytes(40_000)
 
 
@@ -393,8 +394,11 @@ class BulkLoad(Pattern):
         if me == 0 and chance.random() < 1 / (20 + 5 * self.use.rate / self.use.clients):
             self.loaded, self.round = 0, of_round + 1
             names = self.names(range(loaded), of_round)
-            while (deleted := client.call("DEL", "bulk:absent", *names)) is UNKNOWN:
+            for _ in range(DELETE_ATTEMPTS_MAX):
+                if (deleted := client.call("DEL", "bulk:absent", *names)) is not UNKNOWN:
+                    break
                 self.is_sure = False
+            assert deleted is not UNKNOWN, "a DEL of %d keys keeps failing" % loaded
             assert deleted == loaded or not self.is_sure, "DEL has found %d of %d keys" % (deleted, loaded)
             self.is_sure = True
         elif me == 0 and loaded < self.use.items:

@@ -18,6 +18,7 @@ from support.trial_ring import CLIENT_PORT, CONSOLE_PORT, TrialMachine, TrialNod
 MIB = 1 << 20
 HOME = "/placeholder"
 ITEM_OVERHEAD_BYTES = 400  # A server's structures and the record of the key's version.
+WIDE_KEY_BYTES = 1024  # What a server needs for each key of a wide command.
 SPARE_BYTES = 32 * MIB
 
 
@@ -37,7 +38,7 @@ class HostedServer(RedisServer):
 
 
 class ScenarioRing(GrowingRing):
-    """The limits follow the manual's sizing for the data of the plan. `copy_room` is the memory that copies of large keys need.
+    """The limits follow the manual's sizing for the data of the plan. `copy_room` is the memory for large copies and wide commands.
 
     A node `is_struck` from the start of an event until the ring is healthy again, and `strikes` counts those events.
     """
@@ -47,6 +48,7 @@ class ScenarioRing(GrowingRing):
         sizes = {PATTERNS[use.name]: use.items * (use.item_bytes * 5 // 4 + ITEM_OVERHEAD_BYTES) for use in plan.uses}
         self.data_bytes = sum(pattern.copies * size for pattern, size in sizes.items())
         self.copy_room = sum(each.copies * each.copy_factor * size for each, size in sizes.items() if each.needs_types)
+        self.copy_room += sum(use.items * WIDE_KEY_BYTES for use in plan.uses if use.name == "bulk")
         self.maxmemory = self.data_bytes * 4 // 3 + SPARE_BYTES + (self.copy_room if plan.shape.store == "redis" else 0)
         self.memory_limit = (256 if self.data_bytes < 32 * MIB else 1024) * MIB
         self.all_nodes, self.wide_commands = [], []

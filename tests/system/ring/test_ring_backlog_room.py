@@ -4,7 +4,10 @@ import re
 import time
 from pathlib import Path
 
-from support.backlog import KEY, KEY_BYTES, MAXMEMORY, MEGABYTE, BacklogRing, ask_store, changes, console_of
+import pytest
+
+from support import redis_programs
+from support.backlog import KEY, KEY_BYTES, MAXMEMORY, MEGABYTE, BacklogRing, ask_store, changes, console_of, figure
 from support.managed_ring import server_program
 from support.mounts import with_folders
 from support.ring_backup import fails, succeeds
@@ -102,3 +105,47 @@ def test_status_says_that_valkey_cannot_restore_a_stream_of_redis_8(tmp_path, io
             ring.replace(replaced)
             ring.wait_healed().wait_clean()
         ring.wait_same_digests()
+
+
+WIDE_KEYS = ["wide:%d" % number for number in range(60_000)]
+
+
+def fill_with_wide_keys(ring):
+    """Leaves the servers less room than they need to queue one command and one record for each key."""
+    leader = ring.start_all().leader()
+    with ring.client(leader) as client:
+        for first in range(0, len(WIDE_KEYS), 1000):
+            assert client.value("MSET", *(word for key in WIDE_KEYS[first:first + 1000] for word in (key, "v"))) == b"OK"
+    ring.fill_pages()
+    assert 5 * MEGABYTE < ring.maxmemory - figure(leader, "used_memory") < 200 * len(WIDE_KEYS)
+    return ring.leader_first()
+
+
+def counters_of(ring) -> list:
+    return [ring.report(node)["counters"][name] for node in ring.nodes for name in ("elections_won", "log_copies")]
+
+
+@pytest.mark.parametrize("server", ["reference", *(pytest.param(name, marks=pytest.mark.slow) for name in redis_programs.CURRENT)])
+def test_a_managed_server_gets_the_memory_for_a_command_with_many_keys(tmp_path, io, server):
+    with BacklogRing(tmp_path, io, maxmemory=40 * MEGABYTE, server=server) as ring:
+        _, follower, other = fill_with_wide_keys(ring)
+        before = counters_of(ring)
+        with ring.busy(other, changes("hash")), ring.client(follower) as client:
+            assert client.value("DEL", *WIDE_KEYS) == len(WIDE_KEYS)
+            assert client.value("WAIT", 2, 0) == 2
+        ring.wait_healed().wait_clean().wait_same_digests()
+        assert counters_of(ring) == before
+
+
+def test_another_server_refuses_only_the_commands_whose_keys_it_has_no_memory_for(tmp_path, io):
+    with BacklogRing(tmp_path, io, "redis", maxmemory=40 * MEGABYTE) as ring:
+        _, follower, other = fill_with_wide_keys(ring)
+        before = counters_of(ring)
+        with ring.busy(other, changes("hash")), ring.client(follower) as client:
+            assert "send fewer keys" in str(client.value("DEL", *WIDE_KEYS))
+            assert client.value("MULTI") == b"OK"
+            assert all(client.value("DEL", *WIDE_KEYS[first::60]) == b"QUEUED" for first in range(60))
+            assert "send fewer keys" in str(client.value("EXEC"))
+            assert sum(client.value("DEL", *WIDE_KEYS[first::60]) for first in range(60)) == len(WIDE_KEYS)
+        ring.wait_healed().wait_clean().wait_same_digests()
+        assert counters_of(ring) == before

@@ -36,6 +36,9 @@ class CopyRoom {
   /// Measures the sample and the largest key so far. Call it about once a second.
   void review_largest();
 
+  bool has_room(std::uint64_t bytes) const {
+    return missing_for(static_cast<std::int64_t>(bytes)) == 0;
+  }
   /// These two are the arguments of lua/load.lua.
   std::string ceiling() const;
   std::uint64_t dump_factor() const;

@@ -5,6 +5,7 @@
 // lose room. Each command that grows such a key follows a generous raise, which becomes exact with
 // its reply. The limit falls once the key is gone and the server has freed it, which UNLINK does
 // later. Meanwhile the key kvf:limit has the configured limit, which the next opening restores.
+// The queue of a transaction with many keys counts as such a key, which ends with its reply.
 //
 // Lifetime: `link` owns it.
 // Threads:  that of the engine.

@@ -6,6 +6,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
+#include "ring/model/key_weight.h"
 #include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/redis_log/redis_words.h"
@@ -31,7 +32,11 @@ bool has_same_field_codes(std::string_view one, std::string_view other) noexcept
 void RedisApply::start(const LogWork& work, Store::Done<LogApplied> done) {
   begin_work(work);
   done_ = std::move(done);
-  link_.session.reserve([this] { begin(); });
+  std::size_t weight = 0;
+  for (const LogStep& step : work.steps) {
+    weight += weight_of_effects(step.bytes);
+  }
+  reserve(weight, [this] { begin(); });
 }
 
 void RedisApply::begin() {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/protocol/redis_commands/command_ids.h"
+#include "ring/model/key_weight.h"
 #include "ring/stores/redis/redis_info.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
@@ -69,11 +70,24 @@ void RedisExecute::start(const LogWork& work, Store::Done<LogExecuted> done) {
   wipes_ = link_.wipes;
   aborts_ = 0;
   has_unlisted_keys_ = false;
-  for (std::size_t step = 0; step < work.steps.size(); ++step) {
-    for_each_in(work.steps[step].bytes, decoded_, [this, step] { add_request(step); });
+  refuses_wide_writes_ = false;
+  add_requests();
+  reserve(weight_of_keys(keys_.size()), [this] { begin(); });
+}
+
+void RedisExecute::add_requests() {
+  for (std::size_t step = 0; step < work_.steps.size(); ++step) {
+    for_each_in(work_.steps[step].bytes, decoded_, [this, step] { add_request(step); });
   }
   declared_count_ = keys_.size();
-  link_.session.reserve([this] { begin(); });
+}
+
+void RedisExecute::clear_requests() {
+  reuse(requests_);
+  reuse(words_);
+  reuse(uses_);
+  texts_.clear();
+  checked_.clear();
 }
 
 Expiry RedisExecute::restates_before() const {
@@ -185,9 +199,21 @@ void RedisExecute::on_transaction(ReplyList replies) {
 }
 
 void RedisExecute::on_aborted(ReplyList replies) {
+  const bool was_full = link_.is_full;
   const bool is_full = note_abort(replies);
   if (!link_.session.is_open()) {
     finish(StoreOutcome::Failed);
+    return;
+  }
+  // A server that has queued the first command was filled by this transaction alone. The next
+  // leader's would be too, so a rejection would pass the range from one voter to the other.
+  if (is_full && !is_redis_error(replies[1]) && weight_of_keys(keys_.size()) >= kHeavyWeightBytes &&
+      !std::exchange(refuses_wide_writes_, true)) {
+    link_.is_full = was_full;
+    clear_requests();
+    clear_work();
+    add_requests();
+    check_scripts();
     return;
   }
   if (!link_.write_ban.empty() ||
@@ -508,14 +534,10 @@ void RedisExecute::on_statistics(ReplyList replies) {
 void RedisExecute::finish(StoreOutcome outcome) {
   LogExecuted executed = std::exchange(executed_, {});
   Store::Done<LogExecuted> done = std::move(done_);
-  reuse(requests_);
-  reuse(words_);
-  reuse(uses_);
-  texts_.clear();
+  clear_requests();
   settlement_.clear();
   owed_.clear();
   lookups_.clear();
-  checked_.clear();
   pending_prefix_.clear();
   end_work();
   done(outcome == StoreOutcome::Failed ? LogExecuted{} : std::move(executed));

@@ -10,6 +10,8 @@
 //   stores the records and the hard state, and the commands follow one by one. Clients'
 //   transactions that could stop halfway are left out, and without forbidden commands the others
 //   get a new attempt.
+// - A transaction with many keys fills the server by itself. The requests with few keys then get a
+//   new attempt.
 // - The wrapper of a script that should have listed its keys has failed.
 // - A script has written an undeclared key whose old version is not among the recent ones.
 // - A write that normally changes its key has failed, and the key gets its old version back. After
@@ -97,6 +99,8 @@ class RedisExecute : public RedisWork {
   Expiry restates_before() const;
 
   // These compose the commands.
+  void add_requests();
+  void clear_requests();
   void add_request(std::size_t step);
   void add_write(Request& request);
   Wrapper wrapper_for(const Request& request) const;
@@ -180,6 +184,8 @@ class RedisExecute : public RedisWork {
   std::uint64_t listing_number_ = 0;       // From ScriptCatalog::begin_listing().
   std::vector<WrappedScriptPtr> checked_;  // The server is compiling their code.
   int aborts_ = 0;                         // How often the server has refused the transaction.
+  bool refuses_wide_writes_ = false;       // Their queued records have filled the server.
+  std::size_t joined_keys_ = 0;  // The written keys of the last request and its transaction.
   Mode mode_ = Mode::Transaction;
   bool has_one_script_ = false;  // All writes call the same wrapped script.
   bool skips_counter_probes_ = false;

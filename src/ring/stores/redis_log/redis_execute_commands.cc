@@ -6,6 +6,7 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/resp/request_writer.h"
+#include "ring/model/key_weight.h"
 #include "ring/stores/redis_copy/redis_copy.h"
 #include "ring/stores/redis_log/redis_execute.h"
 #include "ring/stores/redis_log/script_wrapper.h"
@@ -26,6 +27,9 @@ constexpr std::string_view kKeylessWriteError =
 constexpr std::string_view kSortPatternError =
     "-ERR kvferry: the keys that BY and GET patterns read may be on other nodes or servers; sort "
     "without them\r\n";
+constexpr std::string_view kWideWriteError =
+    "-OOM kvferry: the store lacks the memory to write this many keys at once; send fewer keys in "
+    "each command or transaction\r\n";
 constexpr std::string_view kDiscardedPrefix = "-EXECABORT Transaction discarded because of: ";
 
 /// Commands such as EXEC and QUIT would disturb the connection.
@@ -71,6 +75,14 @@ void RedisExecute::add_request(std::size_t step) {
   request.database = decoded_.keys.empty() ? 0 : database_of(decoded_.keys.front());
   request.is_joined = decoded_.is_joined;
   request.wants_resp3 = decoded_.wants_resp3;
+  if (refuses_wide_writes_) [[unlikely]] {
+    joined_keys_ = (request.is_joined ? joined_keys_ : 0) +
+                   (decoded_.kind == LogRequest::Kind::Read ? 0 : decoded_.keys.size());
+    if (joined_keys_ >= kWeighedKeysMin) {
+      request.refusal = kWideWriteError;
+      return;
+    }
+  }
   if (!resp::split_words(request.bytes, results_) || !is_sendable(results_)) {
     request.refusal = kUnframedCommandError;
     return;

@@ -6,6 +6,7 @@
 #include "core/base/check.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
+#include "ring/model/key_weight.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
@@ -37,6 +38,16 @@ void RedisWork::begin_work(const LogWork& work) {
   is_idle_ = false;
 }
 
+// A server checks its limit while it queues a transaction, and half of the weight covers that
+// queue. The other half is for the replies and the append-only file, which only the host notices.
+void RedisWork::reserve(std::size_t weight, base::Callback<void()> begin) {
+  if (weight >= kHeavyWeightBytes && !link_.is_full && link_.copy_room.has_room(weight)) {
+    raise_name_ = "kvf:queue:" + std::to_string(work_.slot);
+    link_.temporary_keys.begin_growth(raise_name_, raise_name_, weight / 2);
+  }
+  link_.session.reserve(std::move(begin));
+}
+
 void RedisWork::clear_work() {
   reuse(keys_);
   reuse(buckets_);
@@ -49,6 +60,9 @@ void RedisWork::end_work() {
   KVF_CHECK(!is_idle_);  // The callback of a work runs exactly once.
   clear_work();
   is_idle_ = true;
+  if (!raise_name_.empty()) {
+    link_.temporary_keys.end_growth(std::exchange(raise_name_, {}), 0);
+  }
   link_.session.release();
 }
 

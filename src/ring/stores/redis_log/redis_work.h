@@ -66,6 +66,9 @@ class RedisWork {
   explicit RedisWork(RedisLink& link) noexcept : link_(link) {}
 
   void begin_work(const LogWork& work);
+  /// Reserves the connection, and then calls `begin`. `weight` is that of key_weight.h. A managed
+  /// server gets the memory for the queued records of a heavy work beyond its limit.
+  void reserve(std::size_t weight, base::Callback<void()> begin);
   /// Forgets the keys and the commands.
   void clear_work();
   /// Ends the reservation of the connection. The object may be reused at once.
@@ -126,6 +129,7 @@ class RedisWork {
 
   std::vector<std::uint32_t> buckets_;  // An open hash table of indexes in `keys_`, plus 1.
   std::size_t unawaited_ = 0;
+  std::string raise_name_;  // In TemporaryKeys, if the limit is raised for this work.
   bool is_idle_ = true;
 };
 
