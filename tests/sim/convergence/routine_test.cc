@@ -67,6 +67,33 @@ TEST_P(Routine, ARingOnSlowDisksFailsOverWithoutANewLogOrAFailedRequest) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Routine, AFailoverDuringAHandoverNeedsNoNewLog) {
+  LogStage stage(GetParam(), real_layout());
+  stage.simulation.faults().inject(Fault::Join, stage.node(0), Millis(0));
+  stage.await("the handover", [&] { return stage.report(0).handover.is_running; });
+  stage.node(0).server.fsync_time = 3 * kSlowFsync;  // The handover outlasts the election.
+  stage.run_for(kSlowFsync * 4);
+  const std::vector<RangeReport> ranges = stage.report(0).ranges;
+  const auto moved = std::ranges::find(ranges, false, &RangeReport::is_own);
+  ASSERT_NE(moved, ranges.end());
+  const Machine* survivor = nullptr;
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->server.fsync_time = std::max<base::Micros>(machine->server.fsync_time, kSlowFsync / 4);
+    if (machine->engine()->report().name == moved->leader) {
+      stage.cluster.kill(*machine);
+    } else {
+      survivor = machine;
+    }
+  }
+  ASSERT_TRUE(stage.report(0).handover.is_running);
+  stage.run_for(Millis(8'000));
+  // A new log would count its terms from the start.
+  const std::vector<RangeReport> later = survivor->engine()->report().ranges;
+  EXPECT_GT(later.at(static_cast<std::size_t>(moved - ranges.begin())).term, moved->term);
+  set_fsync_time(stage, {});
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Routine, ARingOnSlowDisksServesAgainAfterAFlush) {
   LogStage stage(GetParam(), real_layout());
   set_fsync_time(stage, kSlowFsync);

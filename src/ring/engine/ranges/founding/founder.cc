@@ -284,11 +284,16 @@ base::Millis Founder::await_election() {
 void Founder::on_trial(const SurveyResult& result) {
   const LogTuning& tuning = node_.settings.log;
   Stamp promise;
+  // A former owner raises its promise while it hands the keys over, but takes no part in elections.
+  Stamp owners_promise;
   Stamp existing;
   bool is_busy = false;
   bool has_leader = false;
   for (const auto& [id, reply] : result.replies) {
     promise = std::max(promise, reply.promise);
+    if (range_.range->find(id) != nullptr) {
+      owners_promise = std::max(owners_promise, reply.promise);
+    }
     is_busy = is_busy || reply.is_busy;
     has_leader = has_leader || reply.is_leader;
     for (const StoredReplica& stored : reply.replicas) {
@@ -298,7 +303,7 @@ void Founder::on_trial(const SurveyResult& result) {
     }
   }
   const base::SteadyTime now = node_.environment.now();
-  const bool can_elect = !existing.is_zero() && existing >= promise && !result.is_chosen;
+  const bool can_elect = !existing.is_zero() && existing >= owners_promise && !result.is_chosen;
   plan_ = plan_founding(result, node_.settings);
   if (is_busy && now - needed_since_.value_or(now) <
                      tuning.election_timeout + node_.grace.time_to_finish(now)) {
