@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "tests/sim/convergence/describe.h"
@@ -44,8 +45,14 @@ class SerialSearch {
       return report();
     }
     is_narrow_ = true;
-    visited_.clear();
-    return extend(values) ? "" : "the search for a serial order is undecided";
+    for (const bool defers_unanswered : {false, true}) {
+      defers_unanswered_ = defers_unanswered;
+      visited_.clear();
+      if (extend(values)) {
+        return {};
+      }
+    }
+    return "the search is undecided, and so far " + report();
   }
 
  private:
@@ -89,7 +96,7 @@ class SerialSearch {
       last_values_ = values;
     }
     // Nearly always, each request's last execution counts, in the order in which they happened.
-    std::multimap<std::pair<bool, std::uint64_t>, std::pair<std::size_t, Values>> choices;
+    std::multimap<std::tuple<bool, bool, std::uint64_t>, std::pair<std::size_t, Values>> choices;
     for (std::size_t i = 0; i < requests_.size() && requests_[i].began <= due->ended; ++i) {
       const SerialRequest& request = requests_[i];
       for (std::size_t n = 0; is_placed_[i] == '0' && n < request.executions.size(); ++n) {
@@ -99,8 +106,10 @@ class SerialSearch {
           return place(i, values);
         }
         if (!next.empty() && !(is_narrow_ && overtakes(*request.executions[n]))) {
-          choices.insert({{n + 1 < request.executions.size(), request.executions[n]->number},
-                          {i, std::move(next)}});
+          const bool is_deferred = defers_unanswered_ && request.ended == History::kNever;
+          choices.insert(
+              {{is_deferred, n + 1 < request.executions.size(), request.executions[n]->number},
+               {i, std::move(next)}});
         }
       }
     }
@@ -153,6 +162,8 @@ class SerialSearch {
   Values last_values_;
   /// Expired keys permit too many orders, so a second search keeps the writes in the stores' order.
   bool is_narrow_ = false;
+  /// So do many writes that were rolled back, which a third search therefore tries last.
+  bool defers_unanswered_ = false;
 };
 
 }  // namespace
