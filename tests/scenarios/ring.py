@@ -19,6 +19,7 @@ MIB = 1 << 20
 HOME = "/placeholder"
 ITEM_OVERHEAD_BYTES = 400  # A server's structures and the record of the key's version.
 WIDE_KEY_BYTES = 1024  # What a server needs for each key of a wide command.
+LONG_COPY_BYTES, RAISED_LIMIT_BYTES = 100 * MIB, 8192 * MIB
 SPARE_BYTES = 32 * MIB
 
 
@@ -64,6 +65,18 @@ class ScenarioRing(GrowingRing):
     def wait(self, condition, what: str):
         """A client's failure explains more than the timeout that follows it."""
         return super().wait(lambda: self.watch() or condition(), what)
+
+    def report(self, node) -> dict:
+        """The manual sizes memory_limit by the time of a copy, which depends on the machine. So this follows the ring's advice."""
+        report = super().report(node)
+        is_advised = "raise memory_limit" in report["blocked_by"] and self.copy_room > LONG_COPY_BYTES
+        if is_advised and self.memory_limit < RAISED_LIMIT_BYTES:
+            for each in self.nodes:
+                each.edit("memory_limit: %d" % self.memory_limit, "memory_limit: %d" % RAISED_LIMIT_BYTES)
+            self.memory_limit = RAISED_LIMIT_BYTES
+            for each in self.running():
+                each.server.reload()
+        return report
 
     def plan(self, places, *words) -> list:
         if self.network is None:

@@ -230,6 +230,10 @@ void Engine::ask_for_loads() {
   node_.loads.ask();
 }
 
+void Engine::set_kept_bytes_max(std::size_t bytes) {
+  node_.context.kept_bytes_max = bytes;
+}
+
 void Engine::drain() {
   node_.status_exchange.set_stopping(true);
 }

@@ -50,6 +50,8 @@ class Engine {
 
   /// The own node and the ring's options never change.
   void set_ring(const RingDescription& ring);
+  /// Replaces LogTuning::kept_bytes_max, also in the logs that are running.
+  void set_kept_bytes_max(std::size_t bytes);
   /// The owner must report every change of a link here.
   void on_link(NodeId link, LinkState state);
   /// Handles a request of a peer. `respond` runs exactly once, possibly before this returns.

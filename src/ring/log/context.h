@@ -22,7 +22,7 @@ enum class Trust : std::uint8_t {
 struct Context {
   const Group group;
   const MemberIndex self;
-  const Tuning tuning;
+  Tuning tuning;
   Outbox& outbox;
   Counters& counters;
   Journal journal;

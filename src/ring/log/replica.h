@@ -70,6 +70,7 @@ class Replica {
   void set_trust(Trust trust) noexcept { context_.trust = trust; }
   /// With true, the replica saves each committed position at once.
   void set_stopping(bool is_stopping) noexcept { context_.is_stopping = is_stopping; }
+  void set_kept_bytes_max(std::size_t bytes) noexcept { context_.tuning.kept_bytes_max = bytes; }
   /// With true, a leader forgets no term, because a previous owner has yet to compare its history.
   void set_keeps_history(bool keeps_history) noexcept { context_.keeps_history = keeps_history; }
   /// Makes the replica remember its history and its committed position from now on.

@@ -97,6 +97,8 @@ void EngineRunner::on_request(MessageType type, std::string_view payload, Respon
   engine_.on_request(type, payload, std::move(respond));
   if (type == MessageType::Status) {
     scripts_.review();  // A node that has started needs the scripts before it leads a range.
+    // An operator raises memory_limit by a reload, so that a peer's long copy can finish.
+    engine_.set_kept_bytes_max(loop_.blocks().budget().limit_bytes() / kMemoryLimitPerTail);
   }
 }
 

@@ -78,7 +78,7 @@ def test_managed_servers_need_free_memory_in_their_hosts(tmp_path, io):
         go_through_a_shortage(ring, "host or container more memory", set_available)
 
 
-def test_status_names_memory_limit_if_a_copy_is_outrun_by_the_writes(tmp_path, io):
+def test_status_names_memory_limit_if_writes_outrun_a_copy_and_a_reload_raises_it(tmp_path, io):
     with BacklogRing(tmp_path, io, memory_limit="32mb") as ring:
         leader, replaced, own = ring.start_all().fill_key("hash").leader_first()
         with ring.busy(own, changes("hash")):
@@ -86,6 +86,10 @@ def test_status_names_memory_limit_if_a_copy_is_outrun_by_the_writes(tmp_path, i
             with ring.copying_slowly(replaced):
                 with Traffic(lambda _: ring.overwrite(leader, MEGABYTE) or time.sleep(0.1)):
                     assert HEALING not in wait_status(ring, replaced, "blocked: .*raise memory_limit").stdout
+                    for node in ring.nodes:
+                        node.edit("memory_limit: 32mb", "memory_limit: 4gb")
+                        node.server.reload()
+                    ring.wait(lambda: leader.server.process.rss_kb() << 10 > 3 * 32 * MEGABYTE, "the leader keeps more entries")
             ring.wait_healed().wait_clean()
         ring.wait_same_digests()
 

@@ -47,7 +47,7 @@ log::Tuning LogDirectory::tuning() const {
   const auto own = std::ranges::count(node_.layout().ranges(), true, &Range::is_own);
   const auto shares = static_cast<std::size_t>(std::max<std::ptrdiff_t>(own, 1));
   tuning.tail_bytes_max /= shares;
-  tuning.kept_bytes_max /= shares;
+  tuning.kept_bytes_max = node_.kept_bytes_max / shares;
   tuning.balances_leaders = node_.layout().ranges().size() > 1;
   return tuning;
 }

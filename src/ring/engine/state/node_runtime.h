@@ -67,8 +67,9 @@ struct NodeRuntime {
   Store& store;
   HintQueues& hints;
   const Settings settings;
-  const std::uint64_t placement_hash;  // Covers how keys are placed.
-  const std::uint64_t rules_hash;      // Covers all settings that must be equal on all nodes.
+  std::size_t kept_bytes_max = settings.log.kept_bytes_max;  // A reload can change it.
+  const std::uint64_t placement_hash;                        // Covers how keys are placed.
+  const std::uint64_t rules_hash;  // Covers all settings that must be equal on all nodes.
   ring::BucketTypes buckets;
   Counters counters{};
 

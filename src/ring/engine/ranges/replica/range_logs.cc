@@ -172,7 +172,9 @@ void RangeLogs::step() {
 
 void RangeLogs::tick() {
   follow_changes();
+  const std::size_t kept_bytes_max = directory_.tuning().kept_bytes_max;
   for (const auto& [ballot, replica] : replicas_) {
+    replica->log().set_kept_bytes_max(kept_bytes_max);
     if (directory_.guards_commits(replica->config())) {
       replica->log().guard_commits();
     }
