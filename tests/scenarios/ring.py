@@ -39,7 +39,7 @@ class HostedServer(RedisServer):
 
 
 class ScenarioRing(GrowingRing):
-    """The limits follow the manual's sizing for the data of the plan. `copy_room` is the memory for large copies and wide commands.
+    """The limits follow the manual's sizing for the data of the plan. `copy_room` is for large copies and wide commands.
 
     A node `is_struck` from the start of an event until the ring is healthy again, and `strikes` counts those events.
     """
@@ -67,7 +67,7 @@ class ScenarioRing(GrowingRing):
         return super().wait(lambda: self.watch() or condition(), what)
 
     def report(self, node) -> dict:
-        """The manual sizes memory_limit by the time of a copy, which depends on the machine. So this follows the ring's advice."""
+        """The manual sizes memory_limit by the time of a copy, which depends on the machine. So this follows the advice."""
         report = super().report(node)
         is_advised = "raise memory_limit" in report["blocked_by"] and self.copy_room > LONG_COPY_BYTES
         if is_advised and self.memory_limit < RAISED_LIMIT_BYTES:

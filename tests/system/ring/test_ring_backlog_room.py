@@ -112,6 +112,7 @@ def test_status_says_that_valkey_cannot_restore_a_stream_of_redis_8(tmp_path, io
 
 
 WIDE_KEYS = ["wide:%d" % number for number in range(60_000)]
+LATER_SERVERS = [pytest.param(name, marks=pytest.mark.slow) for name in redis_programs.CURRENT]
 
 
 def fill_with_wide_keys(ring):
@@ -129,7 +130,7 @@ def counters_of(ring) -> list:
     return [ring.report(node)["counters"][name] for node in ring.nodes for name in ("elections_won", "log_copies")]
 
 
-@pytest.mark.parametrize("server", ["reference", *(pytest.param(name, marks=pytest.mark.slow) for name in redis_programs.CURRENT)])
+@pytest.mark.parametrize("server", ["reference", *LATER_SERVERS])
 def test_a_managed_server_gets_the_memory_for_a_command_with_many_keys(tmp_path, io, server):
     with BacklogRing(tmp_path, io, maxmemory=40 * MEGABYTE, server=server) as ring:
         _, follower, other = fill_with_wide_keys(ring)

@@ -236,7 +236,8 @@ def test_expiring_hash_fields_survive_and_only_they_tie_a_hash_to_its_server_ver
 def test_the_check_of_a_large_stream_tries_its_format_without_loading_it(start, file, kind):
     if not redis_programs.program(kind):
         pytest.skip("%s is not on the PATH" % redis_programs.CURRENT[kind].title)
-    ring, earlier = (start(ONE_NODE, store=lambda folder, name=name: RedisServer(folder, kind=name)) for name in (kind, "reference"))
+    ring = start(ONE_NODE, store=lambda folder: RedisServer(folder, kind=kind))
+    earlier = start(ONE_NODE, store=lambda folder: RedisServer(folder, kind="reference"))
     node = ring.nodes[0]
     with ring.client(node) as client:
         assert all(client.value("XADD", "events", "*", "text", os.urandom(100_000)) for _ in range(80))
