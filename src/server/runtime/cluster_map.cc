@@ -94,6 +94,20 @@ std::vector<front::ClusterNode> ClusterMap::nodes_of(const convergence::Report& 
   return nodes;
 }
 
+void ClusterMap::stay(base::SteadyTime now) {
+  is_leaving_ = false;
+  leaves_at_.reset();
+  if (!nodes_.empty()) {
+    paused_until_ = now + kRedirectPause;  // The end of a pause renews the face.
+  }
+}
+
+void ClusterMap::on_redirect(base::SteadyTime now) {
+  if (leaves_at_) {
+    leaves_at_ = now + kFarewellTime;
+  }
+}
+
 std::shared_ptr<const front::ClusterFace> ClusterMap::review(const convergence::Report& report,
                                                              base::SteadyTime now) {
   using Redirects = front::ClusterFace::Redirects;

@@ -21,7 +21,8 @@ namespace kvferry::runtime {
 /// until it gives up. So a node whose map has changed forwards all requests for this long.
 inline constexpr base::Millis kRedirectPause{1'500};
 
-/// Some clients read the map again only after a redirect, so a node that stops redirects this long.
+/// Some clients read the map again only after a redirect, and redis-py after ten. So a node that
+/// stops goes on redirecting until no client has needed that for this long.
 inline constexpr base::Millis kFarewellTime{2'000};
 
 class ClusterMap {
@@ -32,7 +33,10 @@ class ClusterMap {
                                                    base::SteadyTime now);
   /// Makes the port redirect the reads of READONLY clients too, because the node is about to stop.
   void leave() { is_leaving_ = true; }
-  /// Returns whether the clients have been redirected for kFarewellTime since leave().
+  /// Takes leave() back.
+  void stay(base::SteadyTime now);
+  void on_redirect(base::SteadyTime now);
+  /// Returns whether the port has been ready to redirect for kFarewellTime since leave(), in vain.
   bool has_left(base::SteadyTime now) const { return leaves_at_ && now >= *leaves_at_; }
 
  private:

@@ -186,8 +186,10 @@ void RingService::measure_load(base::Nanos elapsed) {
               [load](convergence::EngineRunner& runner) { runner.engine().set_load(load); });
 }
 
-void RingService::hand_over() {
-  with_runner(*convergence_, [](convergence::EngineRunner& runner) { runner.drain(); });
+void RingService::set_stopping(bool is_stopping) {
+  with_runner(*convergence_, [is_stopping](convergence::EngineRunner& runner) {
+    is_stopping ? runner.drain() : runner.resume();
+  });
 }
 
 void RingService::ask_for_loads() const {
@@ -197,14 +199,19 @@ void RingService::ask_for_loads() const {
   }
 }
 
-bool RingService::has_cluster_clients() const {
+RingService::PortUse RingService::cluster_port_use() const {
+  PortUse use;
   if (convergence_ == nullptr || !config()->cluster_listen.is_set()) {
-    return false;
+    return use;
   }
   const std::string port = ":" + std::to_string(config()->cluster_listen.port);
-  return std::ranges::any_of(registry_.services(), [&](const auto& service) {
-    return service.address.ends_with(port) && service.stats->connections.get() != 0;
-  });
+  for (const stats::StatsRegistry::ServiceEntry& service : registry_.services()) {
+    if (service.address.ends_with(port)) {
+      use.clients += service.stats->connections.get();
+      use.redirects += service.stats->redirects.get();
+    }
+  }
+  return use;
 }
 
 base::Result<void> RingService::stop_store(const std::function<bool()>& is_interrupted) {

@@ -32,6 +32,10 @@ class RingService final : private ring::ConvergenceControl {
  public:
   using OpenHints = std::function<base::Result<std::unique_ptr<convergence::HintQueues>>(
       const ring::ConvergenceOptions&)>;
+  struct PortUse {
+    std::uint64_t clients = 0;
+    std::uint64_t redirects = 0;
+  };
 
   /// The console reports the numbers that `collect_metrics` returns.
   /// The references must outlive the service. `open_hints` opens the queues of the writes
@@ -61,9 +65,9 @@ class RingService final : private ring::ConvergenceControl {
   /// Leaves the console's listener and the managed server to a successor. The console's connections
   /// stay open.
   void step_down();
-  /// Gives up the leadership of the node's ranges, because the process is about to stop.
-  void hand_over();
-  bool has_cluster_clients() const;
+  /// A node that is about to stop gives up the leadership of its ranges.
+  void set_stopping(bool is_stopping);
+  PortUse cluster_port_use() const;
   /// Makes the reports of the next seconds include the loads of the peers.
   void ask_for_loads() const;
   /// Restarts a managed server that has ended, measures the node's load, and resolves the peers'

@@ -25,8 +25,6 @@ namespace {
 
 /// The interval at which the log is flushed and the store reclaims expired items.
 constexpr base::Millis kTick{100};
-/// A node whose slot map keeps changing, or that nobody can relieve, stops after this time.
-constexpr base::Millis kFarewellTimeMax{7'000};
 
 std::string own_host_name() {
   std::array<char, HOST_NAME_MAX + 1> name{};
@@ -138,6 +136,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
       handover_(takeover_context(),
                 {.console = [this]() -> auto& { return operators_.redis().console(); },
                  .is_taking_over = [this] { return succession_.holds_clients(); },
+                 .farewell = [this]() -> auto& { return farewell_; },
                  .step_down = [this] { step_down(); }}),
       ring_(
           control_, workers_, registry_, [this] { return metrics_.collect(); },
@@ -561,15 +560,9 @@ bool Server::postpones_drain() {
   }
   options_.on_stopping();
   const base::Millis delay = config().process.shutdown_delay;
-  const bool has_cluster_clients = ring_.has_cluster_clients();
-  if (delay == base::Millis(0) && !has_cluster_clients) {
+  farewell_.begin();
+  if (delay == base::Millis(0) && farewell_.is_over()) {
     return false;
-  }
-  if (has_cluster_clients) {
-    log().write(base::LogLevel::Notice, "app", "handing over, and redirecting the cluster clients");
-    farewell_deadline_ = control_.loop->now() + kFarewellTimeMax;
-    sentinel_.cluster_map().leave();
-    ring_.hand_over();
   }
   if (delay != base::Millis(0)) {
     log().write(base::LogLevel::Notice, "app", "not ready; serving until the delay ends",
@@ -580,12 +573,10 @@ bool Server::postpones_drain() {
 }
 
 void Server::on_shutdown_delay_over() {
-  const base::SteadyTime now = control_.loop->now();
-  if (now < farewell_deadline_ && ring_.has_cluster_clients() &&
-      !sentinel_.cluster_map().has_left(now)) {
-    control_.loop->timers().arm(shutdown_timer_, now + kTick);
-  } else {
+  if (farewell_.is_over()) {
     drain();
+  } else {
+    control_.loop->timers().arm(shutdown_timer_, control_.loop->now() + kTick);
   }
 }
 

@@ -31,6 +31,7 @@
 #include "core/watch/hub.h"
 #include "server/runtime/control_context.h"
 #include "server/runtime/control_inbox.h"
+#include "server/runtime/farewell.h"
 #include "server/runtime/listeners/user_accounts.h"
 #include "server/runtime/management/admin_endpoint.h"
 #include "server/runtime/management/metrics_collector.h"
@@ -182,6 +183,7 @@ class Server {
   PoolSet pools_;
   PlanPublisher plans_;
   SentinelService sentinel_{{control_, workers_, ring_, plans_, client_limit_}};
+  Farewell farewell_{control_, ring_, sentinel_.cluster_map()};
   std::unique_ptr<ScriptControl> scripts_;  // Null if the configuration has no scripts.
   StatsCommand stats_;
   OperatorCommands operators_;
@@ -191,7 +193,6 @@ class Server {
   std::unique_ptr<admin::ReportPort> nutcracker_stats_;
   AutoReload auto_reload_;
   bool is_stopping_ = false;
-  base::SteadyTime farewell_deadline_{};
   net::Timer shutdown_timer_{net::Timer::Callback::to<&Server::on_shutdown_delay_over>(this)};
   net::Timer tick_timer_;
 };

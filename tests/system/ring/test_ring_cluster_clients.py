@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -10,6 +11,7 @@ from support import clients
 from support.converging_ring import PATIENCE_SECONDS
 from support.faulty_ring import upgraded_in_place
 from support.growing_ring import CLUSTER_PORT, GrowingRing
+from support.kvferry import program
 from support.ring_shapes import STORES
 from support.sentinel_writers import acknowledged, start_writer, wait_for_writes
 from support.trial_ring import THREE_HOSTS, numbered
@@ -72,12 +74,30 @@ def test_libraries_lose_no_write_while_the_ring_grows_loses_a_leader_and_shrinks
         assert sum(ring.ask_cluster_port(node, "DBSIZE") for node in primaries) == len(keys) >= len(written)
 
 
+def start_upgradable(ring, folder) -> list:
+    for number, node in enumerate(ring.nodes):
+        node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/t%d\n  takeover_timeout: 60s\n" % (folder, number))
+    return ring.start_all().wait_cluster_primaries()
+
+
+def test_an_upgrade_redirects_cluster_clients_first_and_a_failed_one_takes_that_back(tmp_path, io):
+    with GrowingRing(tmp_path, io, "memory", THREE_HOSTS, OPTIONS) as ring, ThreadPoolExecutor() as threads:
+        (leader,) = start_upgradable(ring, tmp_path)
+        socket = tmp_path / ("t%d" % ring.nodes.index(leader))
+        with ring.client(leader, port=CLUSTER_PORT) as client:
+            assert ring.ask(leader, "CLIENT", "PAUSE", 600000, "WRITE") == b"OK"
+            upgrade = threads.submit(subprocess.run, [program(), "upgrade", socket], capture_output=True, text=True, check=False)
+            ring.wait(lambda: "MOVED" in str(client.value("GET", "key")), "the node redirects")
+            assert "CLIENT PAUSE is in force" in upgrade.result().stderr
+            assert ring.ask(leader, "CLIENT", "UNPAUSE") == b"OK"
+            assert ring.wait_cluster_primaries()
+            ring.wait(lambda: client.value("SET", "key", 1) == b"OK", "the node leads again")
+
+
 @pytest.mark.parametrize("count", [3, pytest.param(6, marks=pytest.mark.slow)])
 def test_a_rolling_restart_and_upgrades_in_place_cause_no_error(tmp_path, io, cleanup, count):
     with GrowingRing(tmp_path, io, "managed", (THREE_HOSTS * 2)[:count], OPTIONS) as ring:
-        for number, node in enumerate(ring.nodes):
-            node.edit("kvferry:\n", "kvferry:\n  takeover_socket: %s/t%d\n  takeover_timeout: 60s\n" % (tmp_path, number))
-        ring.start_all().wait_cluster_primaries()
+        start_upgradable(ring, tmp_path)
         writers = {name: start_writer(name, tmp_path, "cluster", **variables_of(ring))
                    for name in ("lazy_map.py", "redis_py.py", "ioredis.js", "node_redis.js")}
         for writer in writers.values():

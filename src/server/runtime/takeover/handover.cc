@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "core/net/listener_registry.h"
+#include "server/runtime/farewell.h"
 #include "server/runtime/takeover/worker_pause.h"
 #include "store/cache/snapshot_saver.h"
 
@@ -243,14 +244,15 @@ base::Result<void> Handover::offer(takeover::Channel& caller, const takeover::He
 }
 
 void Handover::on_readable(unsigned /*events*/) {
-  const auto prepared = successor_.expect<takeover::Prepared>();
+  auto prepared = successor_.expect<takeover::Prepared>();
   if (!prepared) {
     fail(prepared.error());
-  } else if (const auto transferred = transfer(prepared->body); !transferred) {
-    fail(transferred.error());
-  } else {
-    step_down();
+    return;
   }
+  prepared_ = std::move(prepared->body);
+  start_deadline_ = base::SteadyTime::max();
+  hooks_.farewell().begin();
+  supervise();
 }
 
 /// After an error the workers continue as before.
@@ -347,6 +349,9 @@ void Handover::fail(const base::Error& error) {
               {{"error", error.text()},
                {"pid", successor_.is_open() ? std::to_string(successor_pid_) : ""}});
   failure_ = error.text();
+  if (std::exchange(prepared_, std::nullopt)) {
+    hooks_.farewell().cancel();
+  }
   successor_watch_.reset();
   successor_.fail(failure_);
   if (error.code() == base::ErrorCode::TimedOut) {
@@ -357,8 +362,17 @@ void Handover::fail(const base::Error& error) {
   }
 }
 
-/// Notices a child that ends without connecting, and a successor that never becomes ready.
+/// Transfers the state when the time has come. Notices a child that ends without connecting, and a
+/// successor that never becomes ready.
 void Handover::supervise() {
+  if (prepared_ && hooks_.farewell().is_over()) {
+    const base::Result<void> transferred = transfer(*prepared_);
+    if (transferred) {
+      step_down();
+      return;
+    }
+    fail(transferred.error());
+  }
   net::Loop& loop = *context_.control.loop;
   // A successor that has connected reports a better reason than its exit status.
   if (const auto end = successor_.is_open() ? std::nullopt : child_.reap()) {

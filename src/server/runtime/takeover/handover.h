@@ -1,10 +1,10 @@
 // Handover: the old process's side of an upgrade in place. It listens on `takeover_socket`, starts
 // a successor on request, and passes the listeners, the store and the clients to it.
 //
-//   Idle --SIGUSR2, Upgrade--> Starting --Hello--> Offered --Prepared--> Paused
-//     \-------------------Hello-------------------/                        | Commit
+//   Idle --SIGUSR2, Upgrade--> Starting --Hello--> Offered --Prepared--> Redirecting
+//     \-------------------Hello-------------------/                        | the Farewell is over
 //                                                                          v
-//                                                                       Replaced
+//                                                  Replaced <--Commit--- Paused
 //
 // Any failure before Commit leads back to Idle with nothing lost. Clients are served in every state
 // but Paused, which blocks the control thread.
@@ -14,6 +14,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <sys/types.h>
 
@@ -29,6 +30,7 @@
 
 namespace kvferry::runtime {
 
+class Farewell;
 struct LeavingClients;
 
 class Handover final : private net::AcceptHandler {
@@ -37,6 +39,7 @@ class Handover final : private net::AcceptHandler {
     std::function<front::Console&()> console;
     /// Returns true while this process has not finished its own takeover.
     std::function<bool()> is_taking_over;
+    std::function<Farewell&()> farewell;
     /// Closes the control thread's listeners, and stops reloads. The workers drain afterwards.
     std::function<void()> step_down;
   };
@@ -81,6 +84,7 @@ class Handover final : private net::AcceptHandler {
   takeover::Channel successor_;
   std::unique_ptr<net::FdWatch> successor_watch_;
   pid_t successor_pid_ = 0;
+  std::optional<takeover::Prepared> prepared_;  // Set from Redirecting on.
   std::string failure_;  // The requester gets it once the child has ended, so that it can retry.
   base::SteadyTime start_deadline_{};
   net::Timer supervision_timer_;

@@ -51,6 +51,29 @@ TEST(ClusterMap, RedirectsOnlyOnceTheMapHasStayedTheSameForAWhile) {
   }
 }
 
+TEST(ClusterMap, LeavesOnlyOnceNoClientNeedsARedirectAndCanStayAfterAll) {
+  ClusterMap map;
+  const convergence::Report report = report_with(1);
+  base::SteadyTime now;
+  map.leave();
+  map.review(report, now);
+  map.on_redirect(now);
+  now += kRedirectPause;
+  EXPECT_FALSE(map.has_left(now + kFarewellTime));
+  EXPECT_NE(map.review(report, now)->redirect_for(0, true), nullptr);
+  EXPECT_TRUE(map.has_left(now + kFarewellTime));
+
+  now += base::Millis(1);
+  map.on_redirect(now);
+  EXPECT_FALSE(map.has_left(now + kFarewellTime - base::Millis(1)));
+  EXPECT_TRUE(map.has_left(now + kFarewellTime));
+
+  map.stay(now);
+  now += kFarewellTime;
+  EXPECT_EQ(map.review(report, now)->redirect_for(0, true), nullptr);
+  EXPECT_FALSE(map.has_left(now + kFarewellTime));
+}
+
 TEST(ClusterMap, NeverShowsAMapWithAGap) {
   convergence::Report report = report_with(1);
   report.cluster_ranges[0].primary = "unlisted";
