@@ -325,10 +325,19 @@ std::uint64_t Keyspace::scan_items(std::uint32_t database, std::uint64_t cursor,
     return 0;
   }
   KeyRange range;
-  encode_bound(Space::Items, database, state_.database(database).epoch, cursor, range.begin);
+  const std::uint32_t epoch = state_.database(database).epoch;
+  encode_bound(Space::Items, database, epoch, cursor, range.begin);
   range.end = end_of_prefix(range.begin.substr(0, kSpacePrefixBytes));
-  std::size_t seen = 0;
   std::uint64_t next = 0;
+  // Hashes are spread evenly, so a share of the cursors holds that share of the bytes.
+  if (const std::uint64_t pages = overlay_.disk_bytes(range) / kScanPageDiskBytesMax; pages != 0) {
+    next = ((cursor + ((kCursorEnd - cursor) / (pages + 1))) / kCursorStep + 1) * kCursorStep;
+    next %= kCursorEnd;
+  }
+  if (next != 0) {
+    encode_bound(Space::Items, database, epoch, next, range.end);
+  }
+  std::size_t seen = 0;
   scan(range, [&](std::string_view key, std::string_view value) {
     const std::optional<KeyParts> parts = parse_key(Space::Items, key);
     const std::optional<StoredItem> stored = parse_item(value);

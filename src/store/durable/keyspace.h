@@ -34,6 +34,10 @@ inline constexpr std::size_t kLargestItemsPerJob = 3;
 /// The log needs at most this much for one change besides its bytes.
 inline constexpr std::size_t kChangeOverheadBytes = 16;
 
+/// A page of a scan reads about this much of the tables at most. They hold removed items until a
+/// compaction, so a count of items does not limit the time for which a page holds up other jobs.
+inline constexpr std::uint64_t kScanPageDiskBytesMax = std::uint64_t{16} << 20;
+
 /// Why a job must be refused.
 enum class Fault : std::uint8_t { None, NotWritable, NoRoom, Unreadable, TooLarge };
 

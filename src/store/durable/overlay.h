@@ -56,6 +56,11 @@ class Overlay {
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
   /// Works like scan(), but leaves out the engine's tables.
   base::Result<void> scan_recent(const KeyRange& range, const PairVisitor& visit) const;
+  /// See Source::disk_bytes().
+  std::uint64_t disk_bytes(const KeyRange& range) const {
+    const bool may_read = engine_ != nullptr && reach_ == Reach::Disk;
+    return may_read ? engine_->snapshot()->layers().tables->disk_bytes(range) : 0;
+  }
   /// Copies the change into the cache. A `value` of nothing removes the key. Returns the size of
   /// the value that it replaces, if that was set since the save point, and otherwise 0.
   /// The same job can extend the value by `spare_bytes` without a further copy.

@@ -73,8 +73,9 @@ class Transaction {
   /// the key is invalid or the item is larger than `item_size_max`.
   virtual bool put_item(std::string_view key, const Item& item) = 0;
   virtual void remove_item(std::string_view key) = 0;
-  /// Visits about `count` items from `cursor` on, and returns the next cursor. A walk begins and
-  /// ends with cursor 0. It visits every item that exists throughout exactly once.
+  /// Visits up to about `count` items from `cursor` on, perhaps none, and returns the next cursor.
+  /// A walk begins and ends with cursor 0. It visits every item that exists throughout exactly
+  /// once.
   virtual std::uint64_t scan_items(std::uint32_t database, std::uint64_t cursor, std::size_t count,
                                    const ItemVisitor& visit) = 0;
   /// The count includes expired items that have not been removed yet. It may read the disk,

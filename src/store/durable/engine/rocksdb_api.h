@@ -31,7 +31,7 @@
   X(writebatch_destroy) X(writebatch_put) X(writeoptions_create) X(writeoptions_destroy)          \
   X(writeoptions_disable_WAL) X(writeoptions_set_sync) X(disable_file_deletions)                  \
   X(enable_file_deletions) X(open_for_read_only_column_families) X(batched_multi_get_cf)          \
-  X(column_family_handle_destroy)
+  X(column_family_handle_destroy) X(approximate_sizes)
 // clang-format on
 
 namespace kvferry::durable {

@@ -99,6 +99,7 @@ class TablesView final : public Source {
   base::Result<bool> get(std::string_view key, std::string& value, Reach reach) const override;
   void get_each(std::span<const std::string_view> keys, const FoundVisitor& visit) const override;
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const override;
+  std::uint64_t disk_bytes(const KeyRange& range) const override;
 
  private:
   RocksPtr<rocksdb_readoptions_t> make_options() const {
@@ -195,6 +196,17 @@ base::Result<void> TablesView::scan(const KeyRange& range, const PairVisitor& vi
   char* message = nullptr;
   api_.iter_get_error(cursor.get(), &message);
   return result_of(api_, message);
+}
+
+std::uint64_t TablesView::disk_bytes(const KeyRange& range) const {
+  const char* const begin = range.begin.data();
+  const char* const end = range.end.data();
+  const std::size_t begin_bytes = range.begin.size();
+  const std::size_t end_bytes = range.end.size();
+  std::uint64_t bytes = 0;
+  char* message = nullptr;
+  api_.approximate_sizes(handle_, 1, &begin, &begin_bytes, &end, &end_bytes, &bytes, &message);
+  return result_of(api_, message) ? bytes : 0;  // The scan reports an unreadable table.
 }
 
 class RocksTables final : public Tables {

@@ -51,6 +51,8 @@ class Source {
   }
   /// Calls `visit` for the pairs of `range` in key order, within this call.
   virtual base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const = 0;
+  /// Estimates what a scan of `range` reads from the disk, which includes removed pairs.
+  virtual std::uint64_t disk_bytes(const KeyRange& /*range*/) const { return 0; }
 };
 
 }  // namespace kvferry::durable

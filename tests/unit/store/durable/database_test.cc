@@ -1,5 +1,6 @@
 #include "store/durable/database.h"
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <fstream>
@@ -7,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <set>
 #include <string>
 #include <sys/resource.h>
 #include <thread>
@@ -82,6 +84,34 @@ struct DatabaseTest : testing::Test {
   std::vector<JobStatus> statuses;
   std::unique_ptr<Client> client = std::make_unique<Client>(*rig.loop, database);
 };
+
+TEST_F(DatabaseTest, APageOfAScanReadsALimitedShareOfTheTablesWhateverItsCount) {
+  constexpr std::size_t kValueBytes = std::size_t{64} << 10;
+  constexpr std::size_t kItems = 4 * kScanPageDiskBytesMax / kValueBytes;
+  std::mt19937 random{1};
+  std::string value(kValueBytes, 0);
+  std::ranges::generate(value, [&] { return static_cast<char>(random()); });
+  for (std::size_t i = 0; i < kItems; ++i) {
+    run([&](Transaction& transaction) {
+      EXPECT_TRUE(transaction.put_item(std::to_string(i), {.value = value}));
+    });
+  }
+  reopen();
+  run([&](Transaction& transaction) {
+    std::set<std::string> keys;
+    std::uint64_t cursor = 0;
+    do {
+      const std::size_t before = keys.size();
+      cursor = transaction.scan_items(0, cursor, kItems, [&](std::string_view key, const Item&) {
+        EXPECT_TRUE(keys.emplace(key).second);
+      });
+      EXPECT_LT(keys.size() - before, kItems / 2);
+      EXPECT_GT(keys.size() - before, kItems / 16);
+      EXPECT_EQ(cursor % kCursorStep, 0U);
+    } while (cursor != 0);
+    EXPECT_EQ(keys.size(), kItems);
+  });
+}
 
 /// Makes random changes to a transaction and to two maps.
 struct Model {
