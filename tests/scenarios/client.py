@@ -69,7 +69,7 @@ class Client:
         self.sent_bytes += connection.send(*commands)
         return [connection.receive() for _ in commands]
 
-    def _is_excused(self, node, strikes: int, began: float) -> bool:
+    def is_excused(self, node, strikes: int, began: float) -> bool:
         return node.is_struck or node.strikes != strikes or any(each.excuses(began) for each in self._ring.wide_commands)
 
     def _drop(self, node):
@@ -90,7 +90,7 @@ class Client:
                 replies = self._exchange(node, commands)
             except OSError as error:
                 # An idle connection may date from before an event.
-                is_excused = self._is_excused(node, strikes, began)
+                is_excused = self.is_excused(node, strikes, began)
                 self._drop(node)
                 if is_excused:
                     return UNKNOWN
@@ -106,7 +106,7 @@ class Client:
             if errors[0].startswith("MOVED ") and self._use.port == "cluster":
                 self._node = self._ring.node_at(errors[0].split()[2].rpartition(":")[0])
                 continue
-            is_excused = self._is_excused(node, strikes, began)
+            is_excused = self.is_excused(node, strikes, began)
             self._drop(node)
             if is_excused:
                 return UNKNOWN

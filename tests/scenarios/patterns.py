@@ -425,7 +425,7 @@ class Messages(Pattern):
 
     def exchange(self, client, me: int, seconds: float) -> bool:
         """Returns whether the new message has arrived in that time."""
-        number, channel = self.new_number(), "news:%d" % me
+        number, channel, began = self.new_number(), "news:%d" % me, time.monotonic()
         if me not in self.subscribers:
             with contextlib.suppress(OSError):
                 node, subscriber = client.open()
@@ -444,7 +444,7 @@ class Messages(Pattern):
                     assert number_of(reply[2]) not in self.seen, "message %d has arrived twice" % number_of(reply[2])
                     self.seen.add(number_of(reply[2]))
         except OSError as error:
-            assert node.is_struck or node.strikes != strikes, "an intact node has ended a subscription: %r" % error
+            assert client.is_excused(node, strikes, began), "an intact node has ended a subscription: %r" % error
             self.subscribers.pop(me)[1].close()
         return number in self.seen
 
