@@ -118,6 +118,33 @@ TEST_P(Failovers, AFrozenDatacenterIsFenced) {
   EXPECT_EQ(stage.heal_and_finish(), "");
 }
 
+TEST_P(Failovers, ANodeThatPausesDuringAWriteAcknowledgesItOnlyIfItsFenceIsLifted) {
+  for (const bool is_split : {false, true}) {
+    TwoDatacenters stage(GetParam(), Millis(3'000));
+    stage.run_for(Millis(10'000));
+    const auto loop = [&](MemberIndex seat) -> auto& { return stage.node(seat).process->loop(); };
+    constexpr MemberIndex kLeader = 0;
+    constexpr MemberIndex kFollower = 1;
+    stage.elect(kLeader);
+    stage.ask(kFollower, Kind::Append);
+    loop(kLeader).freeze();
+    const Clients::Request& request = stage.send(kFollower, Kind::Append);
+    stage.run_for(Millis(30));
+    loop(kFollower).freeze();
+    loop(kLeader).thaw();
+    stage.run_for(Millis(500));
+    if (is_split) {
+      stage.split();
+    }
+    stage.run_for(Millis(3'000));
+    ASSERT_FALSE(request.outcome.has_value());
+    loop(kFollower).thaw();
+    stage.await("an answer", [&] { return request.outcome.has_value(); });
+    EXPECT_EQ(request.has_succeeded(), !is_split);
+    EXPECT_EQ(stage.heal_and_finish(), "");
+  }
+}
+
 TEST_P(Failovers, ALeaseEndsBeforeTheOtherSideBegins) {
   TwoDatacenters stage(GetParam(), Millis(3'000));
   stage.run_for(Millis(10'000));

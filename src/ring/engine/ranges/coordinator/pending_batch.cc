@@ -355,10 +355,6 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
       }
       return;
     }
-    if (is_fenced()) {
-      fail(Outcome::Unknown);
-      return;
-    }
     std::size_t count = 0;
     std::string_view reply;
     const bool is_sound = for_each_in(ended.replies, reply, [&] { ++count; });
@@ -367,8 +363,34 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
       fail(Outcome::Unknown);
       return;
     }
+    if (is_fenced()) {
+      await_confirmation(std::move(ended.replies),
+                         node_.environment.now() + node_.settings.retry_window);
+    } else {
+      succeed(std::move(ended.replies));
+    }
+  }
+
+  /// A node that has paused, as for a wide command, is fenced until a peer has answered it. The
+  /// replies must wait for that, because a failover during the pause would undo their writes.
+  void await_confirmation(std::string replies, base::SteadyTime deadline) {
+    if (layout_ != runner_.directory_.layout() || node_.environment.now() >= deadline) {
+      fail(Outcome::Unknown);
+    } else if (is_fenced()) {
+      node_.environment.after(
+          node_.settings.log.repeat_interval,
+          [self = shared_from_this(), held = std::move(replies), deadline]() mutable {
+            self->await_confirmation(std::move(held), deadline);
+          });
+    } else {
+      succeed(std::move(replies));
+    }
+  }
+
+  void succeed(std::string replies) {
+    KVF_CHECK(!is_fenced());
     node_.counters.leader_overwrites += batch_.overwrites;
-    done_({.replies = std::move(ended.replies)});
+    done_({.replies = std::move(replies)});
   }
 
   void fail(Outcome outcome, std::string cause = {}) {
