@@ -42,7 +42,8 @@ void CarryBuffer::grow(BlockPool& pool, std::size_t bytes) noexcept {
   const std::size_t used = size();
   const std::size_t wanted = std::clamp(expected_bytes_ == 0 ? 0 : expected_bytes_ + kTrailerBytes,
                                         used + bytes, kExpectedPerArrived * (used + bytes));
-  if (memory_ != nullptr && capacity_ >= wanted && begin_ >= capacity_ / 2) {
+  // A move costs no more than the bytes that have been consumed or are about to be added.
+  if (memory_ != nullptr && capacity_ >= wanted && begin_ + bytes >= used) {
     std::memmove(memory_, memory_ + begin_, used);
     begin_ = 0;
     end_ = used;

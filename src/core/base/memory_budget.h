@@ -49,12 +49,14 @@ class MemoryBudget {
     return used >= limit - limit / 8 && limit != 0 &&
            (used >= limit || unanswered > kShortPipelineMax);
   }
-  /// Returns whether a holder of `bytes` must take no more. The largest holders stop first, at
-  /// three quarters of the limit. The last eighth is left to small requests.
+  /// Returns whether a holder of `bytes` must take no more. Large holders stop first, at three
+  /// quarters of the limit, which leaves room for the input buffers of a crowd of them. The last
+  /// eighth is left to small requests.
   bool is_scarce_for(std::size_t bytes) const noexcept {
+    constexpr std::size_t kSmallHoldersPerEighth = 64;
     const std::size_t eighth = limit_bytes() / 8;
     return eighth != 0 && bytes > kChargeStepBytes &&
-           used_bytes() > (bytes > eighth / 8 ? 6 : 7) * eighth;
+           used_bytes() > (bytes > eighth / kSmallHoldersPerEighth ? 6 : 7) * eighth;
   }
   /// Returns whether a request of which `bytes` have arrived must be given up. It may take the
   /// whole limit as long as others hold little. It counts threefold, because its buffer grows by

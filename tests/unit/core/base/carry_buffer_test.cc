@@ -171,6 +171,15 @@ TEST_F(CarryBufferTest, MemoryStaysBoundedWhileBytesPassThrough) {
   EXPECT_LT(budget_.used_bytes(), 1'000'000U);
 }
 
+TEST_F(CarryBufferTest, DoesNotGrowWhileItsBytesFit) {
+  carry_.append(pool_, std::string(100'000, 'a'));
+  const std::size_t used = budget_.used_bytes();
+  carry_.consume(40'000);
+  carry_.append(pool_, std::string(30'000, 'b'));
+  EXPECT_EQ(budget_.used_bytes(), used);
+  EXPECT_EQ(carry_.view(), std::string(60'000, 'a') + std::string(30'000, 'b'));
+}
+
 TEST_F(CarryBufferTest, AnExpectedUnitArrivesInItsSpaceWithoutACopy) {
   constexpr std::size_t kUnitBytes = 100'000;
   std::string_view unit;

@@ -40,6 +40,19 @@ TEST(MemoryBudget, TakesANewLimitAtOnce) {
   EXPECT_FALSE(budget.is_exhausted());
 }
 
+TEST(MemoryBudget, ACrowdOfHoldersLeavesAQuarterAndSmallOnesAnEighth) {
+  constexpr std::size_t kLimit = std::size_t{64} << 20;
+  MemoryBudget budget(kLimit);
+  budget.charge(kLimit / 4 * 3);
+  EXPECT_FALSE(budget.is_scarce_for(kLimit / 2));
+  budget.charge(1);
+  EXPECT_TRUE(budget.is_scarce_for(kLimit / 200));
+  EXPECT_FALSE(budget.is_scarce_for(kLimit / 1000));
+  budget.charge(kLimit / 8);
+  EXPECT_TRUE(budget.is_scarce_for(kLimit / 1000));
+  EXPECT_FALSE(budget.is_scarce_for(kChargeStepBytes));
+}
+
 TEST(MemoryBudget, CountsExactlyWhenThreadsShareIt) {
   MemoryBudget budget(0);
   std::vector<std::thread> threads;
