@@ -236,6 +236,10 @@ std::size_t Database::item_bytes_max() const noexcept {
   return shared_->options.item_bytes_max;
 }
 
+std::uint64_t Database::job_lookups() const noexcept {
+  return shared_->job_lookups.get();
+}
+
 bool Database::is_writable() const noexcept {
   return shared_->is_writable && !shared_->refuses_new_data;
 }

@@ -130,6 +130,8 @@ class Database {
   bool is_open() const noexcept;
   /// Returns whether the database is open and accepts all kinds of writes.
   bool is_writable() const noexcept;
+  /// Grows while a long job reads its keys, and so tells that job from a stalled disk.
+  std::uint64_t job_lookups() const noexcept;
   /// As in Figures, but it takes no lock.
   bool is_damaged() const noexcept;
   Figures figures() const;

@@ -87,6 +87,7 @@ Executor::Executor(Shared& shared, std::unique_ptr<Storage> storage)
       backups_(shared) {
   const State& state = storage_->committed();
   overlay_.set_engine(storage_->engine());
+  overlay_.count_lookups(shared.job_lookups);
   workspace_.reset(state);
   workspace_.set_writable(true);
   shared_.is_writable = true;

@@ -128,6 +128,9 @@ base::Result<Overlay::Value> Overlay::find(std::string_view key) {
   if (!is_found) {
     return std::move(is_found).error();
   }
+  if (lookups_ != nullptr && reach_ == Reach::Disk) {
+    lookups_->add(1);
+  }
   const Value value = *is_found ? Value(read_value_) : std::nullopt;
   if (const std::string_view bytes = value.value_or(""); may_cache(bytes.size())) {
     young_.add(key, hash, kind_of(value), bytes);

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/counter.h"
 #include "core/base/result.h"
 #include "store/durable/engine/batch.h"
 #include "store/durable/engine/entry_table.h"
@@ -52,6 +53,8 @@ class Overlay {
   std::optional<Value> find_recent(std::string_view key);
   /// Counts the calls of find() whose result may not have been committed.
   std::uint64_t uncommitted_finds() const noexcept { return uncommitted_finds_; }
+  /// Has each finished lookup in the engine add to `counter`, which must outlive this object.
+  void count_lookups(base::Counter& counter) noexcept { lookups_ = &counter; }
   /// Calls `visit` for the pairs of `range` in key order, including uncommitted changes.
   base::Result<void> scan(const KeyRange& range, const PairVisitor& visit) const;
   /// Works like scan(), but leaves out the engine's tables.
@@ -113,6 +116,7 @@ class Overlay {
   Reach reach_ = Reach::Disk;
   std::vector<std::uint64_t> announced_;
   std::uint64_t uncommitted_finds_ = 0;
+  base::Counter* lookups_ = nullptr;
   EntryTable young_;
   EntryTable old_;
   std::size_t sealed_bytes_ = 0;

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/counter.h"
 #include "core/base/log.h"
 #include "core/base/result.h"
 #include "store/durable/count_board.h"
@@ -48,6 +49,7 @@ struct Shared {
   std::atomic<bool> should_remove_set_aside{false};
   std::string
       set_aside_path;  // The last that this process has made. Only the executor's thread uses it.
+  base::Counter job_lookups;  // Those of the executor, which may have read the disk.
   EngineGate gate;
   CountBoard counts;
   DiskWatch disk;

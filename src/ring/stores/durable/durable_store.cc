@@ -425,8 +425,9 @@ class DurableStore final : public ServerStore {
     }
     tick_after(kDurableTick);
     measure();
-    const bool is_stalled = !jobs_.is_idle() && jobs_.finished_count() == finished_at_tick_;
-    finished_at_tick_ = jobs_.finished_count();
+    const std::uint64_t progress = jobs_.finished_count() + database_->job_lookups();
+    const bool is_stalled =
+        std::exchange(progress_at_tick_, progress) == progress && !jobs_.is_idle();
     stalled_ticks_ = is_stalled ? stalled_ticks_ + 1 : 0;
     if (stalled_ticks_ * kDurableTick >= context_.options.disk_stall_max + extra_time_) {
       close("the disk of the durable store does not respond");
@@ -502,7 +503,7 @@ class DurableStore final : public ServerStore {
   bool has_old_files_ = false;  // The last refill has set them aside.
   bool is_damage_reported_ = false;
   bool has_expiring_keys_ = false;  // At any measurement.
-  std::uint64_t finished_at_tick_ = 0;
+  std::uint64_t progress_at_tick_ = 0;
   unsigned stalled_ticks_ = 0;
   base::Millis extra_time_{};  // The sum of the open works.
   std::uint64_t wipes_ = 0;    // Work that is submitted again must not write behind a later wipe.

@@ -340,11 +340,13 @@ void RangeReplica::review_stall() {
 
 /// Gives slow work more time. A batch that has outlasted one leader may have stalled its store, and
 /// must not depose the next leader too. Entries that have kept the leader busy may be as slow here.
-base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
+/// Each key of a heavy batch may need a read from the disk.
+base::Millis RangeReplica::extra_time_for(const log::Work& work, std::size_t weight) const {
   bool is_slow =
-      !work.entries.empty() && node_.environment.now() < node_.grace.busy_until(work.leader) +
-                                                             node_.settings.log.stall_timeout;
-  std::size_t bytes = 0;
+      weight >= kHeavyWeightBytes ||
+      (!work.entries.empty() && node_.environment.now() < node_.grace.busy_until(work.leader) +
+                                                              node_.settings.log.stall_timeout);
+  std::size_t bytes = weight;
   for (const auto& [submission, entry] : work.jobs) {
     is_slow = is_slow || submission.has_outlasted_leader();
     bytes += submission.requests.size();
@@ -357,7 +359,7 @@ base::Millis RangeReplica::extra_time_for(const log::Work& work) const {
 
 void RangeReplica::begin(log::Work& work) {
   const std::size_t weight = key_weight_of(work);
-  work.extra_time = extra_time_for(work) + transfer_time(weight);
+  work.extra_time = extra_time_for(work, weight);
   stored_position_ = std::min(stored_position_, work.hard_state.position);  // It may roll back.
   if (work.extra_time > node_.settings.log.heartbeat_interval) {
     slow_work_ = node_.grace.begin_work(node_.environment.now() + work.extra_time);

@@ -105,7 +105,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool may_miss_unordered_writes() const;
   bool have_equal_formats() const;
   /// Returns how much longer than usual the store may take for `work`.
-  base::Millis extra_time_for(const log::Work& work) const;
+  base::Millis extra_time_for(const log::Work& work, std::size_t weight) const;
   void review_stall();
   void follow_clock();
   /// Tells the coordinators that the store has closed during `work`.

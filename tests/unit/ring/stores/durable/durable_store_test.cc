@@ -8,6 +8,7 @@
 #include <sstream>
 #include <string>
 #include <sys/stat.h>
+#include <thread>
 
 #include "ring/stores/durable/disk_replica.h"
 #include "ring/stores/durable/disk_state.h"
@@ -132,6 +133,30 @@ TEST(DurableStore, ClosesWhileItsDiskFinishesNoJobAndOpensIntactAfterwards) {
   node.run_until([&] { return node.is_open; });
   EXPECT_TRUE(node.opening.is_intact);
   EXPECT_EQ(node.opening.state, "state");
+}
+
+TEST(DurableStore, StaysOpenWhileALongJobKeepsReadingKeys) {
+  StoreRig node(rig::kDurableRedis);
+  node.options.disk_stall_max = base::Seconds(1);
+  node.start();
+  std::atomic<bool> is_reading = false;
+  const auto read_on = [&](Transaction& transaction) {
+    is_reading = true;
+    for (int number = 0; is_reading; ++number) {
+      transaction.find_item(std::to_string(number));
+      std::this_thread::sleep_for(base::Millis(1));
+    }
+  };
+  std::optional<StoreOutcome> outcome;
+  run_job(node, read_on, [&] {
+    node.run_until([&] { return is_reading.load(); });
+    node.store->apply({.hard_state = "state"},
+                      [&](LogApplied&& applied) { outcome = applied.outcome; });
+    node.run_for(base::Seconds(3));
+    is_reading = false;
+  });
+  node.run_until([&] { return outcome.has_value(); });
+  EXPECT_EQ(outcome, StoreOutcome::Done) << node.reason;
 }
 
 TEST(DurableStore, StaysOpenDuringTheExtraTimeOfAWork) {
