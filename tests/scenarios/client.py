@@ -79,7 +79,8 @@ class Client:
         time.sleep(RETRY_SECONDS)
 
     def _run(self, commands: tuple):
-        for _ in range(REDIRECTS_MAX):
+        redirects, deadline = 0, time.monotonic() + self._ring.patience_seconds
+        while redirects < REDIRECTS_MAX and time.monotonic() < deadline:
             node = self._node = self._node or self._find_node()
             if node is None:
                 time.sleep(RETRY_SECONDS)
@@ -105,6 +106,7 @@ class Client:
                 return replies[-1]
             if errors[0].startswith("MOVED ") and self._use.port == "cluster":
                 self._node = self._ring.node_at(errors[0].split()[2].rpartition(":")[0])
+                redirects += 1
                 continue
             is_excused = self.is_excused(node, strikes, began)
             self._drop(node)
@@ -112,7 +114,7 @@ class Client:
                 return UNKNOWN
             raise ReplyError("the intact node %s has answered %.60s after %.1f s with: %s"
                              % (name_of(node), commands[-2:], time.monotonic() - began, errors[0]))
-        raise AssertionError("no node has taken %.60s in %d attempts" % (commands[-2:], REDIRECTS_MAX))
+        raise AssertionError("no node has taken %.60s in time, after %d redirects" % (commands[-2:], redirects))
 
     def call(self, *words):
         wide = WideCommand(time.monotonic())

@@ -40,7 +40,7 @@ def test_the_seeds_reach_every_shape_pattern_and_event():
 @pytest.mark.parametrize("name", PATTERNS)
 def test_a_pattern_passes_on_one_server_and_notices_that_it_was_emptied(redis_server, name):
     server, node, chance = redis_server(), Node(), random.Random(1)
-    ring = types.SimpleNamespace(running=lambda: [node], wide_commands=[],
+    ring = types.SimpleNamespace(running=lambda: [node], wide_commands=[], patience_seconds=60,
                                  client=lambda *_, **_port: RedisWire(server.port, seconds=60))
     use = Use(name, items=50, item_bytes=100, lifetime_ms=3_600_000, clients=CLIENTS, rate=1000)
     with closing(PATTERNS[name](use)) as pattern, closing(Client(ring, use, chance)) as client:
