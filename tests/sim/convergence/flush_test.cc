@@ -118,6 +118,25 @@ TEST(Flush, DeletesKeyByKeyBesideAnEarlierReleaseOrInSeveralRangesOrDatacenters)
   }
 }
 
+TEST(Flush, ThatHasWaitedForALeaderIsNotSentOnceItsClientHasLeft) {
+  for (const bool has_left : {false, true}) {
+    LogStage stage(1, real_layout());
+    stage.elect(0);
+    stage.isolate(1);
+    stage.run_for(Millis(3'000));  // The coordinator no longer knows the log's position.
+    std::optional<Outcome> outcome;
+    stage.node(1).engine()->run_keyless(
+        {.kind = Operation::Kind::Flush, .has_left = [has_left] { return has_left; }},
+        [&outcome](const OperationResult& result) { outcome = result.outcome; });
+    stage.run_for(Millis(1'200));
+    stage.ask(0, Kind::Set, "c");
+    stage.rejoin(1);
+    stage.run_for(Millis(3'000));
+    EXPECT_EQ(outcome, has_left ? Outcome::NotExecuted : Outcome::Done);
+    EXPECT_EQ(stage.stored(0, 'c').is_present(), has_left);
+  }
+}
+
 TEST(Flush, ThatWalksDeletesNothingOnceItsClientHasLeft) {
   LogStage stage(1, real_layout(3, 1));
   std::optional<Outcome> outcome;

@@ -219,13 +219,15 @@ class RingFlush final : public ClientRequest {
 
   void submit(log::FlushScope scope) {
     enter(FlushStage::Submitted);
-    // A client that has given up may be writing again, and the flush would erase those keys.
-    if (node_.environment.now() - received_at_ >= kUnattendedFlushTimeMax && operation_.has_left &&
-        operation_.has_left()) {
-      answer(Outcome::NotExecuted, "the client has disconnected");
-      return;
-    }
-    parts_.dispatcher.submit({.updates = 1, .is_flush = true, .flush_scope = scope},
+    RequestBatch batch{.updates = 1, .is_flush = true, .flush_scope = scope};
+    // A client that has given up may be writing again, and the flush would erase those keys. The
+    // batch may have to wait for a leader, so it asks before each attempt.
+    batch.waiter = std::make_shared<RequestBatch::Waiter>();
+    batch.waiter->has_left = [this, self = shared_from_this()] {
+      return node_.environment.now() - received_at_ >= kUnattendedFlushTimeMax &&
+             operation_.has_left && operation_.has_left();
+    };
+    parts_.dispatcher.submit(std::move(batch),
                              [this, self = shared_from_this(), scope](const BatchResult& results) {
                                on_submitted(scope, std::move(unpack_results(results).front()));
                              });

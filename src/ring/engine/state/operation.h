@@ -53,7 +53,7 @@ inline constexpr std::size_t kBatchRequestBytesMax = std::size_t{256} << 10;
 /// Requests with keys. In a range's log they take effect in their order, and without a log those
 /// of each key do. Batches that are open at the same time may take effect in any order.
 struct RequestBatch {
-  /// What the engine must know about the client of a blocking request.
+  /// What the engine must know about the client of a blocking request or a flush.
   struct Waiter {
     /// Whether it has closed its connection, even if its own thread has yet to notice.
     std::function<bool()> has_left;
@@ -80,7 +80,7 @@ struct RequestBatch {
   bool is_compound = false;
   /// One for each request, or none. Without them, each request runs alone at the batch's level.
   std::vector<Unordered> unordered{};
-  std::shared_ptr<Waiter> waiter{};  // Only an Attempt may have one.
+  std::shared_ptr<Waiter> waiter{};  // A flush has one, and an Attempt may.
   bool is_flush = false;  // As in log::Submission. It has no requests, and counts as one update.
   std::uint32_t flush_scope = 0;  // The same.
 

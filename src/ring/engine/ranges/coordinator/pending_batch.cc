@@ -320,7 +320,8 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   bool is_abandoned() const override {
-    return batch_.waiter != nullptr && batch_.waiter->is_abandoned;
+    return batch_.waiter != nullptr &&
+           (batch_.is_flush ? batch_.waiter->has_left() : batch_.waiter->is_abandoned.load());
   }
 
   bool gives_up(bool is_sent) override {
