@@ -361,8 +361,10 @@ base::Result<void> RocksTables::checkpoint(const std::string& path) {
 void RocksTables::compact() {
   // A reader that still has an earlier view would keep the dead data alive, and the store would
   // then take that data for live. Only the engine's present view lasts, so the others end soon.
+  // A running compaction may have begun under such a view, and this one would skip its output.
   const auto deadline = std::chrono::steady_clock::now() + kReaderWaitMax;
-  while (property("rocksdb.num-snapshots") > 1 && std::chrono::steady_clock::now() < deadline) {
+  while ((property("rocksdb.num-snapshots") > 1 || is_compacting()) &&
+         std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kReaderPollInterval);
   }
   constexpr unsigned char kRewriteLastLevelOnce = 3;  // RocksDB's kForceOptimized.
