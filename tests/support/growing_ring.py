@@ -6,8 +6,8 @@ import ssl
 
 from support.converging_ring import PATIENCE_SECONDS, name_of
 from support.kvferry import run
-from support.redis import RedisServer, RedisWire
-from support.trial_ring import CLIENT_PORT, CONSOLE_PORT, THREE_HOSTS, TrialMachine, TrialNode, TrialRing
+from support.redis import RedisServer
+from support.trial_ring import CLIENT_PORT, CONSOLE_PORT, THREE_HOSTS, TrialMachine, TrialNode, TrialRing, TrialWire
 from support.ways import TlsRedisWire
 
 CLUSTER_PORT = 8105
@@ -74,7 +74,7 @@ class GrowingRing(TrialRing):
     def client(self, node, level=None, port=CLIENT_PORT, **options):
         if self.ca_file:
             options.update(context=ssl.create_default_context(cafile=self.ca_file), name=node.peer_host)
-        client = (TlsRedisWire if self.ca_file else RedisWire)(
+        client = (TlsRedisWire if self.ca_file else TrialWire)(
             port, *filter(None, [self.password]), host=node.peer_host, seconds=PATIENCE_SECONDS, **options)
         assert not level or client.value("DYNO_CONFIG:CONN_CONSISTENCY", level) == b"OK"
         return client
