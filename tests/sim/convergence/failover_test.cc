@@ -125,8 +125,8 @@ TEST_P(Failovers, ANodeThatPausesDuringAWriteAcknowledgesItOnlyIfItsFenceIsLifte
     const auto loop = [&](MemberIndex seat) -> auto& { return stage.node(seat).process->loop(); };
     constexpr MemberIndex kLeader = 0;
     constexpr MemberIndex kFollower = 1;
-    stage.elect(kLeader);
     stage.ask(kFollower, Kind::Append);
+    ASSERT_EQ(stage.report(0).ranges.at(0).leader, stage.report(kLeader).name);
     loop(kLeader).freeze();
     const Clients::Request& request = stage.send(kFollower, Kind::Append);
     stage.run_for(Millis(30));
