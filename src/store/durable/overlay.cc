@@ -350,6 +350,26 @@ void Overlay::restore(const std::string& key) {
   }
 }
 
+/// Copies the versions of the buffered items of `database` to their records. The engine may not do
+/// so, if the failed batch in its log has cleared those items.
+void Overlay::restore_versions(const State& committed, std::uint32_t database) {
+  KeyRange items;
+  encode_space_prefix(Space::Items, database, committed.database(database).epoch, items.begin);
+  items.end = end_of_prefix(items.begin);
+  std::string record;
+  const auto copy_version = [&](std::string_view key, std::string_view value) {
+    const std::optional<KeyParts> parts = parse_key(Space::Items, key);
+    const StoredItem stored = parse_item(value).value_or(StoredItem{});
+    if (parts && !stored.version.empty() && stored.version_epoch == committed.record_epoch) {
+      encode_version_key(committed.record_epoch, *parts, record);
+      set(record, stored.version);
+    }
+    return true;
+  };
+  // It fails only without an engine, and then no batch has been written.
+  [[maybe_unused]] const base::Result<void> scanned = scan_recent(items, copy_version);
+}
+
 void Overlay::revert(const State& committed, const State& dropped) {
   const bool has_versions = dropped.has_records || dropped.record_epoch != committed.record_epoch;
   std::vector<std::string> keys;
@@ -378,6 +398,11 @@ void Overlay::revert(const State& committed, const State& dropped) {
     }
   }
   clear();
+  for (std::uint32_t database = 0; database < committed.database_count(); ++database) {
+    if (dropped.database(database).epoch != committed.database(database).epoch) {
+      restore_versions(committed, database);
+    }
+  }
   for (const std::string& key : expiry_keys) {
     set(key, std::nullopt);
   }

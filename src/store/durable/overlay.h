@@ -108,6 +108,7 @@ class Overlay {
   base::Result<void> scan_over(const Source& source, const KeyRange& range,
                                const PairVisitor& visit) const;
   void restore(const std::string& key);
+  void restore_versions(const State& committed, std::uint32_t database);
   bool may_cache(std::size_t value_bytes) const noexcept;
   std::vector<const Entry*> changes_in(const KeyRange& range) const;
 

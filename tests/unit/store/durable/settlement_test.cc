@@ -406,6 +406,27 @@ TEST_P(SettlementTest, AFailedCommitIsUndoneAlthoughLaterJobsHaveRemovedItsItem)
   expect_complete_after_a_stop(kLayoutWithoutJournal);
 }
 
+TEST_P(SettlementTest, AFailedFlushKeepsAVersionThatOnlyItsItemHolds) {
+  run([this](Transaction& transaction) {
+    transaction.set_version("k", "deleted");
+    transaction.put_item("k", {.value = model.items["k"].value = "1"});
+    transaction.set_version("k", model.versions["k"] = "written");
+  });
+  syncs_fail = true;
+  submit([](Transaction& transaction) {
+    transaction.clear_items(0);
+    if (GetParam()) {
+      transaction.clear_records();
+    }
+    transaction.require_fsync();
+  });
+  EXPECT_EQ(wait(), std::set{JobStatus::Failed});
+  syncs_fail = false;
+  wait_until([this] { return database->is_writable(); });
+  run([](Transaction& transaction) { EXPECT_EQ(transaction.find_version("k"), "written"); });
+  expect_complete_after_a_stop(kLayoutWithVersions);
+}
+
 TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
   SCOPED_TRACE("seed " + std::to_string(seed));
   fill();
