@@ -74,6 +74,10 @@ bool MembersHost::is_responsive(NodeId id) const {
   return node_.context.peers.is_responsive(id);
 }
 
+bool MembersHost::is_ring_busy() const {
+  return node_.context.grace.longest_pause(node_.context.environment.now()).count() != 0;
+}
+
 bool MembersHost::is_abandoned(std::string_view datacenter) const {
   return node_.directory.ordering().omits(datacenter);
 }

@@ -23,6 +23,7 @@ class MembersHost final : public members::Host {
   const RosterEntry* find_in_roster(NodeId id) const override;
   Stamp incarnation_of(NodeId id) const override;
   bool is_responsive(NodeId id) const override;
+  bool is_ring_busy() const override;
   bool is_abandoned(std::string_view datacenter) const override;
   bool do_all_agree() const override;
   base::Result<void> check(const members::Change& change) const override;

@@ -223,6 +223,17 @@ bool Changes::awaits_copy(const Change& change) const {
          answer->has_flag(kCopiesEarlyFlag);
 }
 
+std::string_view Changes::awaited_work(const Change& change) const {
+  if (!obstacle(change).empty()) {
+    return {};
+  }
+  if (awaits_copy(change)) {
+    return "copies its keys, and then becomes a member";
+  }
+  // The members store their votes behind that request.
+  return context_.host.is_ring_busy() ? "becomes a member after a large request has ended" : "";
+}
+
 /// Whether each unresponsive voter has a successor that has answered. Discovery may then replace a
 /// lost majority, if the host's check has found that the ring's promises allow it.
 bool Changes::leaves_no_voter_out(const std::vector<Change>& changes) const {
@@ -320,6 +331,12 @@ void Changes::step() {
     return (list.exists() && (is_applied(list, request.change) || has_new_holder)) ||
            context_.environment.now() >= request.deadline;
   });
+  for (auto& [id, request] : requests_) {
+    if (list.exists() && context_.role == Role::Member && !awaited_work(request.change).empty()) {
+      request.deadline =
+          context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
+    }
+  }
   // Only a member proposes, because any other node may have an outdated view of the ring.
   if (proposer_.is_running() || context_.role != Role::Member || !context_.facts.is_store_ready) {
     return;
@@ -332,17 +349,12 @@ void Changes::step() {
     }
     return;
   }
-  for (auto& [id, request] : requests_) {
+  for (const auto& [id, request] : requests_) {
     const Change& change = request.change;
-    if (!obstacle(change).empty()) {
-      continue;
-    }
-    if (!awaits_copy(change)) {
+    if (obstacle(change).empty() && !awaits_copy(change)) {
       start({change}, change.is_forced || !context_.settings.has(Safeguard::ListMajority));
       return;
     }
-    request.deadline =
-        context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
   }
   std::vector<Change> changes = find_discovered();
   std::erase_if(changes, [&](const Change& change) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "ring/members/contacts.h"
@@ -41,8 +42,9 @@ class Changes {
   std::vector<Change> find_discovered() const;
   /// Explains why the change cannot be decided now, and what to do; empty if nothing is in the way.
   std::string obstacle(const Change& change) const;
-  /// Whether the change adds a node that is still making its early copy.
-  bool awaits_copy(const Change& change) const;
+  /// Says which running work the change waits for, if nothing else is in its way. That needs no
+  /// operator, so a request does not expire meanwhile.
+  std::string_view awaited_work(const Change& change) const;
   /// Whether the ring lacks nothing for its first list.
   bool can_make_first_list() const;
   void step();
@@ -53,6 +55,8 @@ class Changes {
   std::string obstacle_of_successor(const Change& change, const Hello& answer) const;
   const ListedMember* find_renamed_member(const Change& change, const Hello& answer) const;
   std::string obstacle_of_ring(const Change& change) const;
+  /// Whether the change adds a node that is still making its early copy.
+  bool awaits_copy(const Change& change) const;
   bool is_reachable(NodeId id) const;
   bool leaves_no_voter_out(const std::vector<Change>& changes) const;
   std::optional<Change> find_move() const;

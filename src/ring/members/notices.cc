@@ -37,8 +37,6 @@ constexpr std::string_view kClaimedText =
     "correct its seeds, or if it should be a ring of its own, remove it from that ring and restart "
     "it";
 
-constexpr std::string_view kJoiningText = "copies its keys, and then becomes a member";
-
 constexpr std::string_view kReplacedText =
     "has been replaced by another host, and stays out of the ring; stop it, or to give it its "
     "place back, stop its successor and run `kvferry ring join` on it";
@@ -210,11 +208,11 @@ void Notices::add_proposals(std::vector<Notice>& notices) const {
       return notice.node == name && notice.address == change.address;
     });
     if (change.kind == Change::Kind::Add && !is_reported) {
-      const std::string cause = changes_.obstacle(change);
-      if (cause.empty() && changes_.awaits_copy(change)) {
-        notices.push_back(notice_of(Kind::Joining, change.entry, change.address, kJoiningText));
+      if (const std::string_view work = changes_.awaited_work(change); !work.empty()) {
+        notices.push_back(notice_of(Kind::Joining, change.entry, change.address, work));
         continue;
       }
+      const std::string cause = changes_.obstacle(change);
       notices.push_back(notice_of(
           Kind::Proposed, change.entry, change.address,
           cause.empty() ? "is about to become a member"

@@ -51,6 +51,8 @@ class Host {
   virtual Stamp incarnation_of(NodeId id) const = 0;
   /// Whether the member answers in time and has its store, so that it can vote.
   virtual bool is_responsive(NodeId id) const = 0;
+  /// Whether any node has announced a pause for a large request.
+  virtual bool is_ring_busy() const = 0;
   /// Whether a forced failover has given that datacenter up.
   virtual bool is_abandoned(std::string_view datacenter) const = 0;
   /// Whether all members version their writes, can use their stores and have this node's roster.

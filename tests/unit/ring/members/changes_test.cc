@@ -1,5 +1,8 @@
 #include "ring/members/changes.h"
 
+#include <algorithm>
+#include <utility>
+
 #include <gtest/gtest.h>
 
 #include "tests/unit/ring/members/rig.h"
@@ -183,11 +186,32 @@ TEST(ListChange, ReplacesALostMajorityOnlyIfEachLostMemberHasASuccessor) {
 
 TEST(ListChange, ExpiresSoThatItCannotSurpriseTheOperatorLater) {
   Rig rig(list_of("abc"));
+  rig.host.is_busy = true;
   ASSERT_TRUE(rig.node.request(addition('x', "x")));
   rig.run(kRequestIntervalsMax * 1'000);
   rig.start("x", newcomer('x', list_of("abc")));
   rig.run();
   EXPECT_EQ(rig.address_of('x'), "");
+}
+
+TEST(ListChange, WaitsForLateVotesOnlyWhileALargeRequestRuns) {
+  for (const bool is_busy : {false, true}) {
+    Rig rig(list_of("abc"));
+    rig.host.is_busy = is_busy;
+    rig.holds_proposals = true;
+    rig.start("x", newcomer('x', list_of("abc")));
+    ASSERT_TRUE(rig.node.request(addition('x', "x")));
+    rig.run(2 * kRequestIntervalsMax * 1'000);
+    EXPECT_EQ(std::ranges::count(rig.node.notices().all(), Notice::Kind::Joining, &Notice::kind),
+              is_busy ? 1 : 0);
+
+    for (auto& timed_out : std::exchange(rig.host.proposals, {})) {
+      timed_out.done(nullptr);
+    }
+    rig.holds_proposals = false;
+    rig.run(4'000);
+    EXPECT_EQ(rig.address_of('x'), is_busy ? "x" : "");
+  }
 }
 
 TEST(ListChange, DoesNotRemoveAHostThatHasTakenThePlaceSinceTheRequest) {

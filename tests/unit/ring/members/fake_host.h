@@ -40,6 +40,7 @@ class FakeHost final : public Host, public Environment {
     return incarnations.contains(id) ? incarnations.at(id) : Stamp{};
   }
   bool is_responsive(NodeId id) const override { return !silent.contains(id); }
+  bool is_ring_busy() const override { return is_busy; }
   bool is_abandoned(std::string_view datacenter) const override { return datacenter == abandoned; }
   bool do_all_agree() const override { return all_agree; }
   base::Result<void> check(const Change& /*change*/) const override {
@@ -97,6 +98,7 @@ class FakeHost final : public Host, public Environment {
   std::set<NodeId> silent;
   std::string abandoned;  // A datacenter.
   bool all_agree = false;
+  bool is_busy = false;
   std::string objection;  // Unless it is empty, check() refuses every change with it.
   std::string delay;      // Unless it is empty, every addition waits for it.
   base::SteadyTime time{base::Seconds(1)};
