@@ -9,7 +9,7 @@ from support.process import IS_SANITIZED, wait_for, wait_idle
 from support.redis import RedisWire
 from support.wire import Wire
 
-CLIENTS = 40
+CLIENTS, MANY_CLIENTS = 40, 100
 # In a ring, each client may have one batch under way, which kBatchReplyBytesExpectedMax ends after two pages. Its replies are
 # copied once on their way to the worker, and are charged only there.
 RING_BATCHES_MIB = CLIENTS * 2 * 2 * len(PAGE) >> 20
@@ -34,9 +34,13 @@ def fixture_start(tmp_path, io, cleanup, kvferry, memcached, redis_server):
     return start
 
 
-@pytest.mark.parametrize("role,name", [(role, name) for role in ROLES for name, holder in HOLDERS.items()
-                                       if holder.protocol in ROLES[role]])
-def test_a_crowd_stays_within_the_limits_and_a_bystander_is_served(start, cleanup, role, name):
+@pytest.mark.parametrize("role,name,clients", [
+    *((role, name, CLIENTS) for role in ROLES for name, holder in HOLDERS.items() if holder.protocol in ROLES[role]),
+    # These clients hold input, requests in flight and unread invalidations at the same time.
+    ("route", "tracked keys", MANY_CLIENTS),
+    *(pytest.param(role, "tracked keys", MANY_CLIENTS, marks=pytest.mark.slow) for role in ("pool", "ring")),
+])
+def test_a_crowd_stays_within_the_limits_and_a_bystander_is_served(start, cleanup, role, name, clients):
     holder = HOLDERS[name]
     server, port = start(role, holder.protocol)
     process = server.process
@@ -50,7 +54,7 @@ def test_a_crowd_stays_within_the_limits_and_a_bystander_is_served(start, cleanu
         assert bystander.set("small", b"value") and bystander.set("page", PAGE) and bystander.get("page") == PAGE
         before = process.rss_kb()
         process.reset_peak_rss()
-        crowd = [Wire(port, receive_buffer=4096) for _ in range(CLIENTS)]
+        crowd = [Wire(port, receive_buffer=4096) for _ in range(clients)]
         for client in crowd:
             cleanup.add(client.close)
         # A pool repeats the reads behind each paused reader, so a simultaneous crowd would take its server many seconds.

@@ -8,6 +8,7 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "proxy/front/output_room.h"
 #include "proxy/front/redis/commands/ring_store_info.h"
 #include "proxy/front/redis/commands/slot_subscribers.h"
 #include "proxy/front/redis/refusals.h"
@@ -88,7 +89,15 @@ std::size_t RespClient::consume(std::string_view bytes) {
       [[unlikely]] {
     return skip_request(request_size_refusal(run.size_bytes, options()), bytes);
   }
-  const bool is_large = run.size_bytes >= call::kApartBytesMin;
+  // A large request runs alone. When memory is short, smaller ones do too, because the pipelines of
+  // a crowd would otherwise take what is left for other clients.
+  const bool is_large = run.size_bytes > base::kChargeStepBytes &&
+                        (run.size_bytes >= call::kApartBytesMin ||
+                         is_memory_above(worker().budget, kRoomMemoryPercent));
+  if (is_large && !run.is_inline && worker().budget.must_drop_input(run.size_bytes)) [[unlikely]] {
+    stats().memory_refusals.add(1);
+    return skip_request(kMemoryError, bytes);
+  }
   if (is_large && !run.args.empty() && !is_in_multi() && has_outstanding()) [[unlikely]] {
     parser_.rewind();
     session_.hold(Session::kBarrier);

@@ -93,9 +93,9 @@ bool RespClient::may_get_more(std::size_t unread_bytes, bool is_pushed) {
   const bool listens = is_pushed || is_subscribed();
   const OutputLimits& limits = options().output_limits;
   const OutputLimit& limit = listens ? limits.pubsub : limits.normal;
-  // Publishers get no back-pressure, so a slow subscriber is closed when memory runs out.
+  // Publishers get no back-pressure, so a slow subscriber is closed before memory runs out.
   const bool takes_too_much =
-      listens && unread_bytes > kOutputWindowBytes && worker().budget.is_exhausted();
+      listens && unread_bytes > kOutputWindowBytes && worker().budget.is_scarce_for(unread_bytes);
   if (output_watch_ == nullptr) {
     if (limit.hard_bytes == 0 && limit.soft_bytes == 0 && !takes_too_much) {
       return true;
