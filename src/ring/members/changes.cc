@@ -321,7 +321,7 @@ bool Changes::is_due(bool is_commanded) {
   return now >= *due_at_;
 }
 
-void Changes::step() {
+void Changes::expire_requests() {
   const MemberList& list = context_.list();
   std::erase_if(requests_, [&](const auto& one) {
     // A request ends if another host has taken the place since, because the operator did not mean
@@ -337,6 +337,11 @@ void Changes::step() {
           context_.environment.now() + (context_.settings.status_interval * kRequestIntervalsMax);
     }
   }
+}
+
+void Changes::step() {
+  expire_requests();
+  const MemberList& list = context_.list();
   // Only a member proposes, because any other node may have an outdated view of the ring.
   if (proposer_.is_running() || context_.role != Role::Member || !context_.facts.is_store_ready) {
     return;

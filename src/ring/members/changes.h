@@ -62,6 +62,8 @@ class Changes {
   std::optional<Change> find_move() const;
   MemberList successor(std::span<const Change> changes) const;
   MemberList first_list() const;
+  /// Drops the requests that have ended, and renews those that wait for running work.
+  void expire_requests();
   bool is_due(bool is_commanded);
   void start(const std::vector<Change>& changes, bool may_force);
   void propose(MemberList next);
