@@ -88,6 +88,12 @@ void check_attempt(log::Submission submission) {
 
 void check_requests(const log::Submission& submission) {
   using Kind = LogRequest::Kind;
+  if (submission.is_flush) {
+    // Its `requests` may hold a position, which the leader only compares. These flags would make
+    // other code parse it.
+    require(!submission.is_read && !submission.is_compound && !submission.has_watched_keys);
+    return;
+  }
   LogRequest request;
   require(!submission.has_watched_keys || decode(submission.requests, request));
   require(for_each_in(submission.requests, request, [&] {
