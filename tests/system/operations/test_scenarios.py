@@ -1,5 +1,6 @@
 """The scenarios of tests/scenarios draw what they promise, their patterns notice a loss, and a few short ones pass."""
 
+import os
 import random
 import subprocess
 import types
@@ -67,3 +68,17 @@ def test_a_short_seed_passes(seed):
     done = subprocess.run([ROOT / "tests/scenarios/play", str(seed), "--megabytes", str(SHORT_MEGABYTES)],
                           capture_output=True, text=True, check=False)
     assert done.returncode == 0 and str(plan).splitlines()[0] in done.stdout, done.stdout + done.stderr
+
+
+def test_failed_seeds_print_their_plans_and_do_not_share_a_process(tmp_path):
+    """The clients of a failed seed may still run, and would write into the next ring of their process."""
+    if refusal := namespaces.refusal():
+        pytest.skip("this machine cannot play a seed: %s" % refusal)
+    broken, players = tmp_path / "broken", tmp_path / "players"
+    broken.write_text("#!/bin/sh\necho $PPID >> %s\necho 'this program is broken' >&2\nexit 1\n" % players)
+    broken.chmod(0o755)
+    done = subprocess.run([ROOT / "tests/scenarios/play", "5", "--count", "2"], capture_output=True, text=True, check=False,
+                          env={**os.environ, "KVFERRY_BINARY": str(broken), "TMPDIR": str(tmp_path)})
+    assert done.returncode == 1 and done.stdout.endswith("These seeds have failed: 5 6\n"), done.stdout + done.stderr
+    assert all("seed %d has FAILED: %s\n" % (seed, draw(seed, 300)) in done.stdout for seed in (5, 6)), done.stdout
+    assert done.stdout.count("this program is broken") == len(set(players.read_text().split())) == 2
