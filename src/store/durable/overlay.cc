@@ -142,15 +142,15 @@ base::Result<Overlay::Value> Overlay::find(std::string_view key) {
 
 std::vector<const Entry*> Overlay::changes_in(const KeyRange& range) const {
   std::vector<const Entry*> changes;
-  for (const std::vector<Entry*>* const group : {&sealed_, &dirty_}) {
-    for (const Entry* const changed : *group) {
+  for (const ChangeGroup* const group : {&sealed_, &dirty_}) {
+    group->visit_candidates(range, [&](const Entry* changed) {
       const std::string_view key = changed->key();
       const Entry* const latest =
           range.contains(key) ? find_entry(key, store::hash_of(key)) : nullptr;
       if (latest != nullptr && latest->kind != Entry::Kind::Unknown) {
         changes.push_back(latest);
       }
-    }
+    });
   }
   std::ranges::sort(changes, {}, &Entry::key);
   changes.erase(std::ranges::unique(changes).begin(), changes.end());
@@ -226,7 +226,7 @@ Entry& Overlay::write(std::string_view key, std::uint64_t hash, Entry::Kind kind
                         grows_again ? value.size() / kSpareDivisor : spare_bytes);
   }
   if (!std::exchange(entry->is_dirty, true)) {
-    dirty_.push_back(entry);
+    dirty_.add(entry);
   }
   return *entry;
 }
@@ -288,12 +288,12 @@ void Overlay::roll_back() {
 }
 
 void Overlay::write_changes(Batch& batch) {
-  std::size_t bytes = kExpectedStateBytes + dirty_.size() * kExpectedKeyBytes;
-  for (const Entry* const entry : dirty_) {
+  std::size_t bytes = kExpectedStateBytes + dirty_.entries().size() * kExpectedKeyBytes;
+  for (const Entry* const entry : dirty_.entries()) {
     bytes += entry->value_bytes;
   }
   batch.reserve(bytes);
-  for (const Entry* const entry : dirty_) {
+  for (const Entry* const entry : dirty_.entries()) {
     if (!entry->is_dirty) {
       continue;
     }
@@ -310,16 +310,16 @@ void Overlay::write_changes(Batch& batch) {
 
 void Overlay::seal() {
   announced_.clear();
-  for (Entry* const entry : sealed_) {
+  for (Entry* const entry : sealed_.entries()) {
     entry->is_sealed = false;
   }
   // A blind write is counted with the commit that stores it.
-  KVF_DCHECK(blind_.empty() || !dirty_.empty());
-  for (Entry* const entry : dirty_) {
+  KVF_DCHECK(blind_.empty() || !dirty_.entries().empty());
+  for (Entry* const entry : dirty_.entries()) {
     entry->is_dirty = false;
     entry->is_sealed = true;
   }
-  sealed_.swap(dirty_);
+  std::swap(sealed_, dirty_);
   dirty_.clear();
   sealed_blind_.swap(blind_);
   blind_.clear();
@@ -376,7 +376,7 @@ void Overlay::revert(const State& committed, const State& dropped) {
   // The expiry index is restored from the items, because the engine may still show keys that blind
   // writes have left there, and the flush of the failed batch may remove others.
   std::vector<std::string> expiry_keys;
-  for (const Entry* const entry : sealed_) {
+  for (const Entry* const entry : sealed_.entries()) {
     if (parse_key(Space::Expiries, entry->key())) {
       expiry_keys.emplace_back(entry->key());
       continue;

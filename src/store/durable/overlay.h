@@ -23,6 +23,7 @@
 
 #include "core/base/counter.h"
 #include "core/base/result.h"
+#include "store/durable/change_group.h"
 #include "store/durable/engine/batch.h"
 #include "store/durable/engine/entry_table.h"
 #include "store/durable/engine/snapshot.h"
@@ -121,8 +122,8 @@ class Overlay {
   EntryTable young_;
   EntryTable old_;
   std::size_t sealed_bytes_ = 0;
-  std::vector<Entry*> dirty_;  // An entry that was hidden since is no longer marked as dirty.
-  std::vector<Entry*> sealed_;
+  ChangeGroup dirty_;  // An entry that was hidden since is no longer marked as dirty.
+  ChangeGroup sealed_;
   std::vector<const Entry*> blind_;
   std::vector<const Entry*> sealed_blind_;
   std::size_t saved_blind_count_ = 0;
