@@ -41,7 +41,7 @@ def test_a_client_that_never_reads_does_not_hold_up_others(memcached, kvferry):
         for _ in range(2 * SLOW_REQUESTS // len(keys)):
             for key, reply in zip(keys, replies):
                 quick.ask(("get %s\r\n" % key).encode(), reply)
-        assert proxy.process.rss_kb() - before < 24 * 1024
+        assert IS_SANITIZED or proxy.process.rss_kb() - before < 24 * 1024
         for reply in replies:
             slow.expect(reply)
 
