@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import threading
 import time
@@ -146,6 +147,14 @@ class Reader(threading.Thread):
             self._stopping.set()
             self.join()
         assert failure or (self._correct and not self._wrong), "%d reads were correct; wrong: %s" % (self._correct, self._wrong)
+
+
+def can_count_elections() -> bool:
+    """Whether a test of large requests may expect that they cause no election."""
+    if os.environ.get("KVFERRY_BUILD") == "tsan":
+        print("Elections are not counted, because TSan pauses a node for longer than the node announces.")
+        return False
+    return True
 
 
 def name_of(node) -> str:

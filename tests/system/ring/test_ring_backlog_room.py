@@ -8,6 +8,7 @@ import pytest
 
 from support import redis_programs
 from support.backlog import KEY, KEY_BYTES, MAXMEMORY, MEGABYTE, BacklogRing, ask_store, changes, console_of, figure
+from support.converging_ring import can_count_elections
 from support.managed_ring import server_program
 from support.mounts import with_folders
 from support.ring_backup import fails, succeeds
@@ -139,7 +140,8 @@ def test_a_managed_server_gets_the_memory_for_a_command_with_many_keys(tmp_path,
             assert client.value("DEL", *WIDE_KEYS) == len(WIDE_KEYS)
             assert client.value("WAIT", 2, 0) == 2
         ring.wait_healed().wait_clean().wait_same_digests()
-        assert counters_of(ring) == before
+        if can_count_elections():
+            assert counters_of(ring) == before
 
 
 def test_another_server_refuses_only_the_commands_whose_keys_it_has_no_memory_for(tmp_path, io):
@@ -153,4 +155,5 @@ def test_another_server_refuses_only_the_commands_whose_keys_it_has_no_memory_fo
             assert "send fewer keys" in str(client.value("EXEC"))
             assert sum(client.value("DEL", *WIDE_KEYS[first::60]) for first in range(60)) == len(WIDE_KEYS)
         ring.wait_healed().wait_clean().wait_same_digests()
-        assert counters_of(ring) == before
+        if can_count_elections():
+            assert counters_of(ring) == before

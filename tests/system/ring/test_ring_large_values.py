@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from support import history, redis_programs
-from support.converging_ring import PATIENCE_SECONDS
+from support.converging_ring import PATIENCE_SECONDS, can_count_elections
 from support.faulty_ring import FaultyRing, frozen, killed, store_emptied, store_frozen
 from support.process import IS_SANITIZED
 from support.redis import RedisServer, ReplyError, request
@@ -28,7 +28,8 @@ MEGABYTE = 1_000_000
 # A node announces how long a large message keeps it silent, and a sanitized one would take far longer than that.
 STRING_BYTES = (400 if IS_SLOW else 5 if IS_SANITIZED else 40) * MEGABYTE
 MEMBERS, MEMBERS_PER_REQUEST = (50_000, 2000) if IS_SANITIZED else (5_000_000 if IS_SLOW else 200_000, 50_000)
-MANY_KEYS = 20_000 if IS_SANITIZED else 1_000_000 if IS_SLOW else 100_000
+# A node announces a pause before it starts only from 16,384 keys on, so half of these must reach that.
+MANY_KEYS = 34_000 if IS_SANITIZED else 1_000_000 if IS_SLOW else 100_000
 # A request waits for ten minutes at most behind a large one.
 WAIT_SECONDS = 600 if IS_SLOW else PATIENCE_SECONDS
 MEMORY_LIMIT = 6 * (401 if IS_SLOW else 41) * MEGABYTE
@@ -59,9 +60,7 @@ def elections_of(ring) -> int:
 
 
 def check_new_elections(ring, before, allowed=(0,)):
-    if BUILD == "tsan":
-        print("Elections are not counted, because TSan pauses a node for longer than the node announces.")
-    else:
+    if can_count_elections():
         assert elections_of(ring) - before in allowed
 
 
