@@ -105,6 +105,10 @@ class ReplicatedExec final : public call::ReplySink {
     }
     if (!is_awaited_) {
       answer(replies_.front());
+      // A stalled child must not keep the delivered reply in memory.
+      const std::size_t dropped = std::exchange(replies_.front().bytes, {}).size();
+      kept_bytes_ -= dropped;
+      setup_.host.on_dropped(dropped);
     }
   }
 

@@ -40,7 +40,7 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   call_ = &call;
   context_.begin(call, session);
   route_.host().hold();
-  keep(call.held_bytes == 0 ? value_bytes : 0);  // Otherwise an earlier route has counted it.
+  keep(value_bytes_, call.held_bytes == 0 ? value_bytes : 0);  // Or an earlier route counts it.
   const std::uint64_t serial = serial_;
   route_.start(*this);
   if (serial_ == serial) {
@@ -56,9 +56,9 @@ request::RouteRequest& RouteRun::side_request() {
   return *side_request_;
 }
 
-void RouteRun::keep(std::size_t bytes) {
+void RouteRun::keep(std::size_t& total, std::size_t bytes) {
   if (bytes != 0) {
-    kept_bytes_ += bytes;
+    total += bytes;
     route_.host().on_kept(bytes);
   }
 }
@@ -70,11 +70,14 @@ void RouteRun::enqueue_all() {
 }
 
 Verdict RouteRun::on_arrival(std::uint32_t handle, request::ResultClass natural) {
-  const request::RouteReply& reply = context_.reply(handle);
+  request::RouteReply& reply = context_.reply(handle);
   if (reply.answerer != nullptr && reply.answerer->logging.is_on) [[unlikely]] {
     route_.host().on_logged_reply(reply, *context_.request_of(handle), context_.client_fd());
   }
-  keep(reply.bytes().size());
+  if (call_ == nullptr) {
+    reply.reset();  // See drop_replies().
+  }
+  keep(reply_bytes_, reply.bytes().size());
   return {.result_class = natural, .resumes = false};
 }
 
@@ -135,10 +138,12 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
   if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
     call.quiet = quiet;  // Otherwise keep what an earlier route may have set.
   }
+  const std::uint64_t serial = serial_;
   // End the context first, because the answer may start other requests.
   const bool is_settled = context_.end();
   if (!is_settled) {
     route_.host().on_lingering();
+    route_.host().hold();  // The run may settle during the answer.
   }
   call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
                                             .code = code,
@@ -148,7 +153,23 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
                                             .failure = context_.overall_failure(failure)});
   if (is_settled) {
     free();
+    return;
   }
+  if (serial_ == serial) {
+    drop_replies();
+  }
+  route_.host().let_go();
+}
+
+/// An answered run needs no reply any more. If it kept them, one stalled child would fill the
+/// memory limit with the replies of the healthy ones.
+void RouteRun::drop_replies() {
+  for (std::uint32_t i = 0; i < child_count(); ++i) {
+    if (context_.is_complete(i)) {
+      context_.reply(i).reset();
+    }
+  }
+  route_.host().on_dropped(std::exchange(reply_bytes_, 0));
 }
 
 void RouteRun::on_settled() {
@@ -164,7 +185,7 @@ void RouteRun::free() {
   mark = 0;
   note = nullptr;
   RouteHost& host = route_.host();
-  host.on_dropped(std::exchange(kept_bytes_, 0));
+  host.on_dropped(std::exchange(value_bytes_, 0) + std::exchange(reply_bytes_, 0));
   route_.put_back(*this);
   host.let_go();  // This may destroy the route.
 }

@@ -90,7 +90,8 @@ class RouteRun final : private ContextHost {
   void on_settled() override;
 
   void start(call::Call& call, std::size_t value_bytes, const request::RedisSession& session);
-  void keep(std::size_t bytes);
+  void keep(std::size_t& total, std::size_t bytes);
+  void drop_replies();
   void answer(std::string_view bytes, memcache::ReplyCode code, call::ReplyOrigin origin,
               call::Failure failure = {});
   void free();
@@ -100,8 +101,10 @@ class RouteRun final : private ContextHost {
   Context context_;
   std::unique_ptr<request::RouteRequest> side_request_;  // Made at its first use, then reused.
   call::Call* call_ = nullptr;                           // Null once it is answered.
-  std::size_t kept_bytes_ = 0;  // The size of the request's value and of the replies.
-  std::uint64_t serial_ = 0;    // Identifies the current request.
+  // The host accounts for the request's value and for the replies.
+  std::size_t value_bytes_ = 0;
+  std::size_t reply_bytes_ = 0;
+  std::uint64_t serial_ = 0;  // Identifies the current request.
 };
 
 class WaitingRoute : public NativeRoute {

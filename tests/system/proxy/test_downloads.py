@@ -120,15 +120,18 @@ def test_clients_that_read_nothing_keep_the_limit_and_let_others_work(backend, k
     assert IS_SANITIZED or proxy.process.peak_rss_kb() - before < 64 << 10
 
 
-def start_route(kvferry, route, first, second):
+def start_route(kvferry, route, first, second, fields="children: [a, b]"):
     pools = ["%s: {protocol: %s, timeout: 1h, servers: [%s]}\n" % (name, backend.protocol, backend.server.address)
-             for name, backend in (("a", first), ("b", second))]
-    return kvferry(limited(64, "protocol: %s, default: {%s: {children: [a, b]}}" % (first.protocol, route)) + "".join(pools))
+             for name, backend in (("a", first), ("b", second)) if backend]
+    return kvferry(limited(64, "protocol: %s, default: {%s: {%s}}" % (first.protocol, route, fields)) + "".join(pools))
 
 
 @pytest.mark.parametrize("route", ["failover", "allfastest", "allsync"])
 def test_a_route_refuses_the_part_of_a_reply_that_would_break_the_limit(backend, kvferry, wire, route):
-    proxy = start_route(kvferry, route, backend, backend)
+    # The children of allsync share one connection, so that neither gets ahead. The route must keep a quicker child's replies,
+    # and kvferry closes a pausing client once they bring the memory to 70 % of the limit.
+    second = (None, "children: [a, a]") if route == "allsync" else (backend,)
+    proxy = start_route(kvferry, route, backend, *second)
     client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
     client.send(backend.download(400)[0])
 
@@ -183,3 +186,45 @@ def test_replies_that_a_route_keeps_for_a_frozen_child_keep_the_limit(memcached,
         assert line + client.receive(len(VALUE) + 2) == ITEM
     assert line.startswith(b"SERVER_ERROR")
     client.ask(wide_get(1), ITEM + b"END\r\n")
+
+
+MIRROR = "child_a: a, child_b: b"
+
+
+def check_beside_frozen_child(proxy, frozen, wire, asked, reply):
+    """Asks for 150 MB of replies in all, while one child answers nothing."""
+    client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
+    client.ask(asked, reply)
+    wait_idle(proxy, frozen)
+    frozen.freeze()
+    try:
+        for _ in range(300):
+            client.ask(asked, reply)
+        assert IS_SANITIZED or proxy.process.peak_rss_kb() - before < 16 << 10
+    finally:
+        frozen.thaw()
+
+
+@pytest.mark.parametrize("route,fields", [
+    ("split", MIRROR), ("allfastest", "children: [b, a, a]"), ("allfirst", "children: [a, a, b]"),
+    ("allmajority", "children: [a, b, a]")], ids=["split", "allfastest", "allfirst", "allmajority"])
+def test_an_unawaited_frozen_child_keeps_no_reply_in_memory(backend, memcached, redis_server, kvferry, wire, route, fields):
+    frozen = Backend(backend.protocol, redis_server() if backend.is_redis else memcached(), wire)
+    proxy = start_route(kvferry, route, backend, frozen, fields)
+    check_beside_frozen_child(proxy, frozen.server, wire, *backend.download(1))
+
+
+def test_a_frozen_mirror_keeps_no_reply_of_a_transaction_in_memory(redis_server, kvferry, wire):
+    main, mirror = (Backend("redis", redis_server(), wire) for _ in range(2))
+    proxy = start_route(kvferry, "split", main, mirror, MIRROR)
+    asked = request("MULTI") + request("GET", "large") + request("DEL", "large:lock") + request("EXEC")
+    check_beside_frozen_child(proxy, mirror.server, wire, asked, b"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n" + bulk(VALUE) + b":0\r\n")
+
+
+def test_a_frozen_mirror_of_the_route_library_keeps_no_reply_in_memory(memcached, scripted, wire):
+    main, mirror = (Backend("memcache", memcached(), wire) for _ in range(2))
+    pools = ['%s = { backend_options = { readtimeout = 3600 }, backends = { "%s" } }' % (name, backend.server.address)
+             for name, backend in (("a", main), ("b", mirror))]
+    routes = 'routes{ default = route_split{ child_a = "a", child_b = "b" } }'
+    proxy = scripted("pools{ %s }\n%s" % (", ".join(pools), routes), library=True)
+    check_beside_frozen_child(proxy, mirror.server, wire, *main.download(1))

@@ -151,6 +151,19 @@ TEST_F(ReplicatingRoutesTest, AllFastestTakesTheFirstThatIsNoError) {
   EXPECT_EQ(host_.lingering, 0);
 }
 
+TEST_F(ReplicatingRoutesTest, AnAnsweredRequestKeepsItsValueButNoReply) {
+  AllFastestRoute route(all(), false, std::nullopt);
+  test::Outcome& outcome = send(route, "ms k 1\r\nx\r\n");
+  const std::size_t value_bytes = host_.kept;
+  a_.answer("HD O1\r\n");
+  EXPECT_EQ(outcome.bytes, "HD O1\r\n");
+  EXPECT_EQ(host_.kept, value_bytes);
+  b_.answer("HD O2\r\n");
+  EXPECT_EQ(host_.kept, value_bytes);
+  c_.fail();
+  EXPECT_EQ(host_.kept, 0U);
+}
+
 TEST_F(ReplicatingRoutesTest, AllFastestWaitsForAHitWhenTold) {
   AllFastestRoute route(all(), true, std::nullopt);
   test::Outcome& hit = send(route, "mg k v\r\n");
