@@ -50,6 +50,7 @@ class ScenarioRing(GrowingRing):
         self.data_bytes = sum(pattern.copies * size for pattern, size in sizes.items())
         self.copy_room = sum(each.copies * each.copy_factor * size for each, size in sizes.items() if each.needs_types)
         self.copy_room += sum(use.items * WIDE_KEY_BYTES for use in plan.uses if use.name == "bulk")
+        self.largest_key_bytes = max((size for each, size in sizes.items() if each.needs_types), default=0)
         self.maxmemory = self.data_bytes * 4 // 3 + SPARE_BYTES + (self.copy_room if plan.shape.store == "redis" else 0)
         self.memory_limit = (256 if self.data_bytes < 32 * MIB else 1024) * MIB
         self.all_nodes, self.wide_commands = [], []

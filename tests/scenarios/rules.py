@@ -7,7 +7,7 @@ import time
 
 from scenarios.connection import Connection
 from scenarios.ring import MIB
-from support.backlog import figure, temporary_keys
+from support.backlog import figure, rack_of, temporary_keys
 from support.converging_ring import name_of
 from support.faulty_ring import HANDOVER_SECONDS
 from support.steady_load import ATTEMPTS
@@ -55,12 +55,19 @@ def _store_bytes(ring) -> int:
     return UNCOUNTED_BYTES + {"memory": 2 * ring.maxmemory, "durable": DURABLE_BYTES}.get(ring.kind, 0)
 
 
+def _further_snapshot_bytes(ring, node) -> int:
+    """This machine has spare memory, so a server may hold a snapshot for each other rack at once, if it has made that many."""
+    other_racks = len(set(map(rack_of, ring.nodes))) - 1
+    return max(0, min(figure(node, "cmdstat_copy"), other_racks) - 1) * ring.largest_key_bytes
+
+
 def check_sizes(ring):
     for node in ring.running():
         _check_size(node, "its peak", node.server.process.peak_rss_kb() << 10, ring.memory_limit + _store_bytes(ring))
         if ring.kind == "managed":
             peak = figure(node, "used_memory_peak")
-            _check_size(node, "the peak of its server", peak, ring.maxmemory * 9 // 8 + ring.copy_room + 64 * MIB)
+            planned = ring.maxmemory * 9 // 8 + ring.copy_room + 64 * MIB
+            _check_size(node, "the peak of its server", peak, planned + _further_snapshot_bytes(ring, node))
             _check_size(node, "its directory", _disk_bytes(node), max(VOLUME_BYTES_MIN, 4 * peak))
 
 

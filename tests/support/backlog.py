@@ -18,7 +18,7 @@ from support.growing_ring import GrowingRing
 from support.kvferry import program
 from support.managed_ring import ManagedStore, server_program
 from support.redis import ReplyError, request, value_of
-from support.trial_ring import CONSOLE_PORT, TrialMachine
+from support.trial_ring import CONSOLE_PORT, THREE_HOSTS, TrialMachine
 from support.upgrades import Traffic
 
 MEGABYTE = 1 << 20
@@ -76,6 +76,10 @@ def console_of(node) -> str:
     return "%s:%d" % (node.local_host, CONSOLE_PORT)
 
 
+def rack_of(node) -> tuple:
+    return node.datacenter, node.rack
+
+
 def pipeline(client, commands: list) -> list:
     """Returns the replies, none of which may be an error."""
     client.send(b"".join(request(*words) for words in commands))
@@ -128,11 +132,11 @@ class BacklogRing(GrowingRing):
 
     patience_seconds = PATIENCE_SECONDS + KEY_BYTES // MEGABYTE
 
-    def __init__(self, folder, io, store="managed", maxmemory=0, memory_limit="1gb", server=""):
+    def __init__(self, folder, io, store="managed", maxmemory=0, memory_limit="1gb", server="", places=THREE_HOSTS):
         self.maxmemory, self.memory_limit, self.server_program = maxmemory, memory_limit, server_program(server)
         self.server_options = ("--maxmemory", maxmemory, "--enable-debug-command", "local")
         self._numbers = itertools.count()
-        super().__init__(folder, io, store)
+        super().__init__(folder, io, store, places)
 
     def plan(self, places, *words) -> list:
         nodes = super().plan(places, *words)
@@ -235,8 +239,8 @@ class BacklogRing(GrowingRing):
         """A ring looks healthy until it notices a fault, so a new write must first reach every rack."""
         mark = b"%d" % next(self._numbers)
         assert self.insist(self.leader(), "SET", TAG + "mark", mark) == b"OK"
-        racks = {node.rack for node in self.nodes}
-        self.wait(lambda: racks == {node.rack for node in self.nodes if ask_store(node, ("GET", TAG + "mark")) == mark},
+        racks = set(map(rack_of, self.nodes))
+        self.wait(lambda: racks == {rack_of(node) for node in self.nodes if ask_store(node, ("GET", TAG + "mark")) == mark},
                   "each rack applies new writes")
         return self.wait_healthy()
 
@@ -250,7 +254,7 @@ class BacklogRing(GrowingRing):
         def are_equal():
             racks = {}
             for node in self.nodes:
-                racks.setdefault(node.rack, []).extend(digests(node).items())
+                racks.setdefault(rack_of(node), []).extend(digests(node).items())
             first, *others = map(sorted, racks.values())
             return first and all(other == first for other in others) or time.sleep(1)
         self.wait(are_equal, "all racks hold the same data")

@@ -12,6 +12,7 @@ from support.converging_ring import can_count_elections
 from support.managed_ring import server_program
 from support.mounts import with_folders
 from support.ring_backup import fails, succeeds
+from support.ring_shapes import LAYOUTS
 from support.upgrades import Traffic
 
 HEALING = "the ring is healing"
@@ -77,6 +78,22 @@ def test_managed_servers_need_free_memory_in_their_hosts(tmp_path, io):
         for node in ring.nodes:
             node.prefix = prefix
         go_through_a_shortage(ring, "host or container more memory", set_available)
+
+
+def test_the_replicas_of_a_site_take_turns_if_their_source_has_room_for_one_snapshot(tmp_path, io):
+    with BacklogRing(tmp_path, io, "redis", maxmemory=KEY_BYTES * 11 // 4, places=LAYOUTS["two_sites"]) as ring:
+        leader, own, *_ = ring.start_all().fill_key("list").wait_healed().leader_first()
+        site = [node for node in ring.nodes if node.datacenter == "dc2"]
+        with ring.busy(own, changes("list")):
+            for node in site:
+                node.server.process.freeze()
+            ring.outrun_silent_follower(leader)
+            for node in site:
+                node.server.process.thaw()
+            ring.wait_healed().wait_clean()
+        assert all(ring.report(node)["counters"]["log_copies"] for node in site)
+        assert all(figure(node, "used_memory_peak") < ring.maxmemory for node in ring.nodes)
+        ring.wait_same_digests()
 
 
 def test_status_names_memory_limit_if_writes_outrun_a_copy_and_a_reload_raises_it(tmp_path, io):
