@@ -80,6 +80,7 @@ def test_managed_servers_need_free_memory_in_their_hosts(tmp_path, io):
         go_through_a_shortage(ring, "host or container more memory", set_available)
 
 
+@pytest.mark.slow
 def test_the_replicas_of_a_site_take_turns_if_their_source_has_room_for_one_snapshot(tmp_path, io):
     with BacklogRing(tmp_path, io, "redis", maxmemory=KEY_BYTES * 11 // 4, places=LAYOUTS["two_sites"]) as ring:
         leader, own, *_ = ring.start_all().fill_key("list").wait_healed().leader_first()

@@ -49,6 +49,8 @@ class Scrubber {
   bool is_valid() const;
   void scan_next();
   void check_next();
+  std::size_t keys_at_once() const;
+  void check(const std::vector<std::string>& keys, StepDone done);
   void compare(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
                StepDone done);
   /// Works like compare(), but asks the peers about one key after the other.
@@ -75,6 +77,7 @@ class Scrubber {
   std::uint64_t generation_ = 0;
   std::uint64_t ring_hash_ = 0;
   bool is_last_page_ = false;
+  bool was_slow_ = false;  // The latest steps have taken longer than kQuickStepMax.
   bool has_missed_key_ = false;
   bool has_reported_undecided_ = false;
   bool is_requested_ = false;
