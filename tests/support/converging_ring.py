@@ -243,7 +243,8 @@ class ConvergingRing(Ring):
 
     def post(self, node, command: str):
         """Sends an operator's command, and returns the status and the body of the response."""
-        request = urllib.request.Request("http://127.0.0.1:%d/convergence/%s" % (node.console_port, command), method="POST")
+        address = "http://%s:%d/convergence/%s" % (node.local_host, node.console_port, command)
+        request = urllib.request.Request(address, method="POST")
         try:
             with self.inside(node), urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as response:
                 return response.status, response.read().decode()

@@ -11,6 +11,8 @@ import struct
 import time
 from pathlib import Path
 
+import pytest
+
 from support import namespaces
 from support.converging_ring import PATIENCE_SECONDS
 from support.kvferry import run
@@ -31,6 +33,9 @@ class Link(ctypes.Structure):
     """`rate` is in bytes a second for each direction, or 0. `sent` counts the TCP payload from the first site, and to it."""
 
     _fields_ = [("round_trip", ctypes.c_double), ("rate", ctypes.c_double), ("sent", ctypes.c_int64 * 2)]
+
+
+needs_link = pytest.mark.skipif(bool(refusal()), reason="no slow link can be made: " + refusal())
 
 
 def delay_packets(tunnel: int, link: Link, first_site: set):

@@ -28,6 +28,7 @@ class RingNode:
     def __init__(self, datacenter: str, rack: str, token: int):
         self.datacenter, self.rack, self.token = datacenter, rack, token
         self.peer_host = "127.0.0.1"
+        self.local_host = "127.0.0.1"
         self.client_port, self.peer_port, self.console_port = free_port(), free_port(), free_port()
         self.store = None
         self.server = None

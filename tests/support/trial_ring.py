@@ -75,7 +75,7 @@ class TrialNode:
 
     def __init__(self, folder: Path, place: str, machine: TrialMachine):
         self.rack, self.datacenter = place.split(":")
-        self.machine, self.peer_port = machine, PEER_PORT
+        self.machine, self.peer_port, self.console_port = machine, PEER_PORT, CONSOLE_PORT
         self.peer_host = machine.host.address if machine.host else trial_host(next(_host_numbers))
         self.local_host = "127.0.0.1" if machine.host else self.peer_host
         self.home = folder / "ring" / self.peer_host

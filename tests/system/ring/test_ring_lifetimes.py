@@ -8,8 +8,7 @@ from unittest import mock
 
 import pytest
 
-from support import distant_sites
-from support.distant_sites import DistantSites
+from support.distant_sites import DistantSites, needs_link
 from support.durable import pipeline
 from support.managed_ring import ManagedRing, server_program
 from support.redis import RedisServer
@@ -37,8 +36,6 @@ LIMITERS = {
     # The hash vanishes with its only field, long before its own expiry time.
     "dated_fields": lambda key, n: [("HINCRBY", key, "n", 1), ("HEXPIRE", key, 1, "FIELDS", 1, "n"), ("EXPIRE", key, 600)],
 }
-
-needs_link = pytest.mark.skipif(bool(distant_sites.refusal()), reason="no slow link can be made: " + distant_sites.refusal())
 
 
 def slow(*values):

@@ -1,20 +1,15 @@
 """A scrub reads large keys in pieces, and still ends, adopts and mends. bench/ring_scrub.py measures the delay of requests."""
 
 import threading
-import time
-import urllib.request
 
 import pytest
 
-from support import distant_sites
 from support.converging_ring import ConvergingRing
+from support.distant_sites import DistantSites, needs_link
 from support.ring import engine_in_turn
-from support.trial_ring import CONSOLE_PORT
 
 ELEMENTS, PADDING = 3000, "x" * 1000
 STEP_KEYS = 64  # kKeysPerScrubStep
-
-needs_link = pytest.mark.skipif(bool(distant_sites.refusal()), reason="no slow link can be made: " + distant_sites.refusal())
 
 
 @pytest.fixture(name="ring")
@@ -40,10 +35,12 @@ def at_store(node, *words):
         return store.value(*words)
 
 
-def scrub(ring, node):
-    runs = ring.report(node)["scrub"]["runs"]
+def scrub(ring, node) -> set:
+    """Returns the numbers of checked keys that the scrub has reported on its way. A busy machine can only miss some."""
+    seen = [ring.wait(lambda: not (now := ring.report(node)["scrub"])["running"] and now, "no scrub runs")]
     assert ring.post(node, "scrub")[0] == 200
-    ring.wait(lambda: ring.report(node)["scrub"]["runs"] > runs, "the scrub has ended")
+    ring.wait(lambda: seen.append(ring.report(node)["scrub"]) or seen[-1]["runs"] > seen[0]["runs"], "the scrub has ended")
+    return {each["done"] for each in seen}
 
 
 def total(ring, counter: str) -> int:
@@ -125,40 +122,26 @@ def fill_both_sites(ring, count: int, value: str):
     ring.wait(lambda: ring.metric(ring.near[1], "kvferry_ring_store_items") >= count, "the node has measured its store")
 
 
-def watch_scrub(ring, node) -> set:
-    """Returns the numbers of checked keys that a scrub has reported on its way. A busy machine can only miss some."""
-    runs, seen = ring.wait(lambda: not (now := ring.report(node)["scrub"])["running"] and now, "no scrub runs")["runs"], set()
-    address = "http://%s:%d/convergence/scrub" % (node.local_host, CONSOLE_PORT)
-    with ring.inside(node):
-        urllib.request.urlopen(address, b"", ring.patience_seconds).close()
-    deadline = time.monotonic() + ring.patience_seconds
-    while (now := ring.report(node)["scrub"])["runs"] == runs:
-        assert time.monotonic() < deadline, now
-        seen.add(now["done"])
-        time.sleep(0.02)
-    return seen
-
-
 @needs_link
 @pytest.mark.parametrize("store", ["durable", *(pytest.param(name, marks=pytest.mark.slow) for name in ("memory", "redis"))])
 def test_small_keys_share_the_round_trips_of_a_scrub(tmp_path, store):
     steps = 100
-    with distant_sites.DistantSites(tmp_path, engine_in_turn(len(store)), store) as ring:
+    with DistantSites(tmp_path, engine_in_turn(len(store)), store) as ring:
         fill_both_sites(ring, steps * STEP_KEYS, "small")
-        assert len(watch_scrub(ring, ring.near[1])) < steps // 2
+        assert len(scrub(ring, ring.near[1])) < steps // 2
         assert ring.report(ring.near[1])["scrub"]["done"] >= steps * STEP_KEYS
 
 
 @needs_link
 @pytest.mark.slow
 def test_a_slow_scrub_mends_a_key_and_reads_no_more_large_values_at_once(tmp_path, io):
-    with distant_sites.DistantSites(tmp_path, io, "redis") as ring:
+    with DistantSites(tmp_path, io, "redis") as ring:
         node = ring.near[1]
         fill_both_sites(ring, 10 * STEP_KEYS, PADDING * 10)
         with ring.inside(node), node.store.client() as store:
             assert store.value("SET", 7, "wrong") == b"OK"
             assert store.value("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0") == b"OK"
             connections = connections_of(store)
-            watch_scrub(ring, node)
+            scrub(ring, node)
             assert connections_of(store) == connections
             ring.wait(lambda: store.value("GET", 7) == PADDING.encode() * 10, "the key is mended")

@@ -5,9 +5,8 @@ import time
 
 import pytest
 
-from support import distant_sites
 from support.converging_ring import SILENCE_SECONDS, name_of
-from support.distant_sites import TWO_SITES, DistantSites
+from support.distant_sites import TWO_SITES, DistantSites, needs_link
 from support.growing_ring import GrowingRing
 from support.kvferry import run
 from support.next_step import type_commands, wait_step
@@ -24,8 +23,6 @@ BUCKET = "redis.call('HINCRBY', KEYS[1], 'n', 1) return redis.call('PEXPIRE', KE
 COUNTER = "redis.call('INCR', KEYS[1]) return redis.call(string.upper('pexpire'), KEYS[1], ARGV[1])"
 WRITES = [*(command for command in STRINGS if command.split()[0] not in ("GET", "MGET", "EXISTS")),
           "EXPIRE s0 900", "EXPIRE n 900"]
-
-needs_link = pytest.mark.skipif(bool(distant_sites.refusal()), reason="no slow link can be made: " + distant_sites.refusal())
 
 
 def on_stores(*usual):
