@@ -36,6 +36,7 @@ struct FollowerProgress {
   base::SteadyTime heartbeat_at{};
   /// Since when the follower has kept up, and been willing to lead.
   std::optional<base::SteadyTime> fit_since{};
+  OpenFetch fetch{};  // Its latest one.
 
   bool can_continue(const Tail& tail) const { return wants_entries && sent >= tail.oldest(); }
   /// Entries that the tail has dropped fill any window. Otherwise it would slide with the tail, and

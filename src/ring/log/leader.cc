@@ -155,7 +155,8 @@ void Leader::queue_end_of_flush() {
   }
 }
 
-bool Leader::on_fetch(MemberIndex from) {
+bool Leader::on_fetch(MemberIndex from, OpenFetch fetch) {
+  tracker_.on_fetch(from, std::move(fetch));
   const bool is_awaited = tracker_.is_awaited(from, committed());
   fetched_until_ = is_awaited ? assigned_ : fetched_until_;
   return is_awaited;
@@ -480,31 +481,38 @@ base::SteadyTime::duration Leader::stall_since(base::SteadyTime began) const {
 bool Leader::is_dispensable(base::Millis duration) const {
   std::size_t fit = 0;
   for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
-    const auto& fit_since = tracker_.of(index).fit_since;
-    const bool is_fit = fit_since && context_.now - *fit_since >= duration;
-    fit += context_.group.is_voter(index) && is_fit ? 1U : 0U;
+    fit += tracker_.can_take_over(index, duration) ? 1U : 0U;
   }
   return fit >= context_.group.majority();
+}
+
+/// The range waits for this store while it runs a work, or reads a key that a commit needs.
+std::optional<base::SteadyTime> Leader::store_awaited_since() const {
+  if (!context_.journal.is_idle()) {
+    return context_.journal.began_at();
+  }
+  return waits_for_fetch() ? tracker_.latest_open_fetch() : std::nullopt;
 }
 
 /// A stalled leader offers the range to each follower in turn, and goes on leading meanwhile. Only
 /// a follower with a quick disk accepts, so a ring whose disks are all slow keeps its leader.
 bool Leader::yields_to_stall() {
-  const Journal& journal = context_.journal;
+  const std::optional<base::SteadyTime> began = store_awaited_since();
   const Tuning& tuning = context_.tuning;
-  if (journal.is_idle() || stall_since(journal.began_at()) < tuning.stall_timeout ||
+  if (!began || stall_since(*began) < tuning.stall_timeout ||
       !is_dispensable(tuning.stall_timeout)) {
     return false;
   }
   const std::size_t members = context_.group.members.size();
   for (std::size_t tried = 0; tried < members && context_.now >= next_offer_at_; ++tried) {
     const MemberIndex index = std::exchange(next_offered_, (next_offered_ + 1) % members);
-    if (context_.group.is_voter(index) && tracker_.of(index).fit_since) {
+    // A follower that lacks a committed entry would end this term, and then lose the election.
+    if (tracker_.can_take_over(index, {}) && tracker_.of(index).confirmed >= committed()) {
       next_offer_at_ = context_.now + tuning.election_timeout;
       context_.send_ahead(index, LeaderTransfer{.term = context_.hard_state().term});
     }
   }
-  return stall_since(journal.began_at()) >= tuning.stall_timeout * kStallsMax;
+  return stall_since(*began) >= tuning.stall_timeout * kStallsMax;
 }
 
 bool Leader::step() {

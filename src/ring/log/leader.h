@@ -42,13 +42,13 @@ class Leader {
   LeaderNews news() const;
   const ProgressTracker& tracker() const noexcept { return tracker_; }
   /// As in Replica.
-  bool on_fetch(MemberIndex from);
+  bool on_fetch(MemberIndex from, OpenFetch fetch);
   bool is_busy() const;
   /// Whether its store has the term's first entry, which the followers need in order to join.
   bool has_begun() const { return context_.hard_state().position.sequence >= first_; }
   /// As in Replica.
   bool has_decided_flush() const;
-  /// Whether the other voters have formed a majority without this one for at least `duration`.
+  /// Whether the other voters could form a majority without this one, as can_take_over() decides.
   bool is_dispensable(base::Millis duration) const;
   /// Returns the submissions that wait for the store, and so have had no effect.
   std::vector<SubmissionId> unbegun() const;
@@ -112,6 +112,7 @@ class Leader {
   std::optional<MemberIndex> find_successor(bool is_leaving) const;
   void step_pause();
   base::SteadyTime::duration stall_since(base::SteadyTime began) const;
+  std::optional<base::SteadyTime> store_awaited_since() const;
   bool yields_to_stall();
 
   Context& context_;

@@ -169,8 +169,26 @@ void ProgressTracker::add_synced(MemberIndex index, Append& append) {
 }
 
 bool ProgressTracker::keeps_up(MemberIndex index) const {
+  return !followers_[index].is_lagging && is_heard(index);
+}
+
+/// A hung store makes each follower lag that fetches from it. If such a follower counted as slow,
+/// the leader would seem indispensable for as long as its store hangs.
+bool ProgressTracker::can_take_over(MemberIndex index, base::Millis duration) const {
   const FollowerProgress& follower = followers_[index];
-  return !follower.is_lagging && context_.now - follower.heard_at <= context_.silence_max(index);
+  const bool is_fit = follower.fit_since && context_.now - *follower.fit_since >= duration;
+  const bool waits_for_store = !follower.fetch.expired() && follower.confirms && is_heard(index);
+  return context_.group.is_voter(index) && (is_fit || waits_for_store);
+}
+
+std::optional<base::SteadyTime> ProgressTracker::latest_open_fetch() const {
+  std::optional<base::SteadyTime> latest;
+  for (const FollowerProgress& follower : followers_) {
+    if (const auto began = follower.fetch.lock()) {
+      latest = std::max(latest.value_or(*began), *began);
+    }
+  }
+  return latest;
 }
 
 void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower, Sequence last,
@@ -305,9 +323,8 @@ base::Millis ProgressTracker::distant_lag() const {
 bool ProgressTracker::is_awaited(MemberIndex index, Sequence committed) const {
   std::size_t others = 1;
   for (MemberIndex other = 0; other < followers_.size(); ++other) {
-    const bool is_heard = context_.now - followers_[other].heard_at <= context_.silence_max(other);
     const bool counts = other != index && other != context_.self && context_.group.is_voter(other);
-    others += counts && is_heard && followers_[other].confirms ? 1U : 0U;
+    others += counts && is_heard(other) && followers_[other].confirms ? 1U : 0U;
   }
   // A follower that has every committed entry is as far as any. The others may need the same keys.
   const bool is_foremost = followers_[index].confirms && followers_[index].stored >= committed;
@@ -337,9 +354,8 @@ bool ProgressTracker::can_commit() const {
 bool ProgressTracker::has_majority() const {
   std::size_t heard = 0;
   for (MemberIndex index = 0; index < followers_.size(); ++index) {
-    const bool is_heard = index == context_.self ||
-                          context_.now - followers_[index].heard_at <= context_.silence_max(index);
-    heard += is_heard && context_.group.is_voter(index) ? 1U : 0U;
+    const bool counts = index == context_.self || is_heard(index);
+    heard += counts && context_.group.is_voter(index) ? 1U : 0U;
   }
   return heard >= context_.group.majority();
 }

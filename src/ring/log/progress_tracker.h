@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "ring/log/context.h"
@@ -21,6 +22,7 @@ class ProgressTracker {
   const FollowerProgress& of(MemberIndex index) const { return followers_[index]; }
   std::span<const SiteFeed> sites() const noexcept { return sites_; }
   void on_progress(MemberIndex from, const Progress& progress);
+  void on_fetch(MemberIndex from, OpenFetch fetch) { followers_[from].fetch = std::move(fetch); }
   /// Sends the entry at once to all followers, or with `is_bulk` to a majority that includes
   /// `home`.
   void await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk);
@@ -53,6 +55,11 @@ class ProgressTracker {
   bool is_stored_in(std::uint32_t datacenter, Sequence sequence) const;
   /// Whether the follower has answered lately, and is not behind by a heartbeat or more.
   bool keeps_up(MemberIndex index) const;
+  /// Whether the follower is a voter that could go on without this leader. It has kept up for
+  /// `duration`, or waits for the leader's store.
+  bool can_take_over(MemberIndex index, base::Millis duration) const;
+  /// Returns when the latest fetch began that the leader's store has yet to answer.
+  std::optional<base::SteadyTime> latest_open_fetch() const;
   Round confirmed_round() const;
   /// Whether a majority has been heard from within Context::silence_max().
   bool has_majority() const;
@@ -62,6 +69,9 @@ class ProgressTracker {
  private:
   /// The last entry that the leader's own store has on its disk.
   Sequence synced() const noexcept { return context_.hard_state().position.sequence; }
+  bool is_heard(MemberIndex index) const {
+    return context_.now - followers_[index].heard_at <= context_.silence_max(index);
+  }
   /// Whether the tail can continue that follower, and it has answered lately.
   bool is_live(MemberIndex index) const;
   Sequence last_for_voter(MemberIndex index) const;

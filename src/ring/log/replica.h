@@ -56,9 +56,9 @@ class Replica {
   }
   /// A follower is fetching keys from this node. Returns whether this replica leads, and its
   /// commits wait until that follower has applied more entries.
-  bool on_fetch(NodeId follower) {
+  bool on_fetch(NodeId follower, OpenFetch fetch) {
     const std::optional<MemberIndex> index = context_.group.find(follower);
-    return leader_ && index && leader_->on_fetch(*index);
+    return leader_ && index && leader_->on_fetch(*index, std::move(fetch));
   }
   /// The node's process has ended, as a refused connection shows.
   void on_node_down(NodeId node, base::SteadyTime now);

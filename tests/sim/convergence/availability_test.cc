@@ -128,6 +128,32 @@ TEST_P(LogAvailability, ClientsOfOtherNodesWaitAtMostASecondForAFailedLeader) {
   }
 }
 
+TEST_P(LogAvailability, ALeaderWhoseStoreHangsDuringAFetchIsReplaced) {
+  for (const auto& [are_both_fetching, has_load] :
+       {std::pair(false, true), std::pair(true, true), std::pair(true, false)}) {
+    LogStage stage(GetParam(), real_layout());
+    stage.run_for(LogTuning().stall_timeout);
+    const auto stall = [&](MemberIndex seat, Millis time) {
+      stage.node(seat).process->store().stall(time);
+    };
+    // These followers reach the entry only after the leader's store has begun to hang.
+    stall(1, Millis(are_both_fetching ? 60 : 0));
+    stall(2, Millis(60));
+    const Clients::Request& write = stage.send(1, Kind::AppendOpaque, "d");
+    stage.run_for(Millis(40));
+    stall(0, Millis(10'000));
+    if (has_load) {
+      Load load(stage, {1, 2});
+      load.run_for(Millis(10'500));
+      EXPECT_LE(load.end(), 1'000) << are_both_fetching;
+    } else {
+      stage.run_for(Millis(1'000));
+    }
+    EXPECT_TRUE(write.outcome && write.has_succeeded()) << are_both_fetching << has_load;
+    EXPECT_EQ(stage.finish(), "");
+  }
+}
+
 TEST_P(LogAvailability, ALeaderThatLosesItsStoreIsReplacedDuringItsPause) {
   LogStage stage(GetParam(), real_layout());
   Load load(stage, {1, 2});

@@ -1,13 +1,15 @@
 """The clients of the other nodes get no error when a leader fails or restarts. bench/ring_failover.py measures their wait."""
 
+import contextlib
 import time
 
 import pytest
 
 from support import namespaces
-from support.converging_ring import name_of
+from support.converging_ring import PATIENCE_SECONDS, name_of
 from support.faulty_ring import (PARTITIONS, FaultyRing, cut_from_one, cut_off, frozen, killed, restarted, store_frozen,
                                  upgraded_in_place)
+from support.redis import request
 from support.ring import engine_in_turn
 from support.serial_history import SerialWorkload
 
@@ -36,6 +38,33 @@ def test_a_leader_fails(tmp_path, number, fault):
     with FaultyRing(tmp_path, engine_in_turn(number), has_network=fault in PARTITIONS) as ring:
         expect_unnoticed(ring, fault, ring.start_all().leader())
         ring.wait_equal()
+
+
+def count_behind(ring, leader) -> int:
+    return sum(bool(replica["behind_entries"]) for replica in ring.report(leader)["ranges"][0]["replicas"])
+
+
+@pytest.mark.parametrize("fetching, has_next_write", [(1, True), (2, True), (2, False)])
+def test_a_leader_is_replaced_while_followers_fetch_from_its_frozen_store(tmp_path, fetching, has_next_write):
+    """A follower cannot repeat a SORT by other keys, so it fetches the result. That wait must not make it count as too slow."""
+    with FaultyRing(tmp_path, engine_in_turn(fetching), timeout=2000 * PATIENCE_SECONDS) as ring:
+        leader = ring.start_all().leader()
+        first, second = followers = ring.others(leader)
+        with ring.client(first) as sorter, ring.client(second, seconds=PATIENCE_SECONDS / 2) as other:
+            assert sorter.value("RPUSH", "{a}list", 2, 1) == 2
+            ring.wait_equal()
+            with contextlib.ExitStack() as stall:
+                with contextlib.ExitStack() as delay:
+                    for node in followers[:fetching]:
+                        delay.enter_context(store_frozen(ring, node))
+                    sorter.send(request("SORT", "{a}list", "BY", "{a}rank:*", "STORE", "{a}sorted"))
+                    ring.wait(lambda: "{a}sorted" in ring.contents(leader) and count_behind(ring, leader) == fetching,
+                              "only the delayed followers lack the result")
+                    stall.enter_context(store_frozen(ring, leader))
+                if has_next_write:
+                    assert other.value("INCR", "other") == 1
+                assert sorter.receive_reply() == b":2\r\n"
+        assert ring.wait_healthy().wait_equal()["{a}sorted"] == ([b"1", b"2"], -1)
 
 
 def test_an_idle_node_without_a_replica_outlasts_a_frozen_leader(tmp_path):

@@ -26,10 +26,11 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
         request_(std::move(request)),
         log_(request_.leader.value_or(LeaderTerm())),
         respond_(std::move(respond)),
-        generation_(node.state.generation()) {
+        generation_(node.state.generation()),
+        began_(std::make_shared<const base::SteadyTime>(node.environment.now())) {
     reply_.items.assign(request_.wanted.size(), {.outcome = Fetched::Outcome::Deferred});
     // A founder, whose term is 0, copies only while its range has no log.
-    is_urgent_ = is_for_log() && (log_.term == 0 || sources.logs.on_fetch(log_, sender));
+    is_urgent_ = is_for_log() && (log_.term == 0 || sources.logs.on_fetch(log_, sender, began_));
     if (request_.cursor) {
       reply_.cursors.emplace(request_.wanted.size());
     }
@@ -158,6 +159,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   FetchReply reply_;
   Respond<FetchReply> respond_;
   std::uint64_t generation_;
+  std::shared_ptr<const base::SteadyTime> began_;  // A leader watches it as a log::OpenFetch.
   std::vector<std::size_t> wave_;  // These and `next_` are indexes into the wanted keys.
   std::size_t next_ = 0;
   std::size_t bytes_ = 0;

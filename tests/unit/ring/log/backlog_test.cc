@@ -85,23 +85,31 @@ TEST_F(LogBacklog, ThePauseEndsWhenTheWritesStop) {
 TEST_F(LogBacklog, CommitsWaitForACopyingFollowerOnlyWithoutTheOtherOne) {
   write_past_third(70);
   ASSERT_TRUE(rig_.node(3).is_copying);
-  EXPECT_FALSE(rig_.replica(1).on_fetch(3));
-  EXPECT_TRUE(rig_.replica(1).on_fetch(2));
+  EXPECT_FALSE(rig_.replica(1).on_fetch(3, {}));
+  EXPECT_TRUE(rig_.replica(1).on_fetch(2, {}));
   rig_.isolate(2);
   rig_.run(500);
-  EXPECT_TRUE(rig_.replica(1).on_fetch(3));
+  EXPECT_TRUE(rig_.replica(1).on_fetch(3, {}));
+}
+
+TEST_F(LogBacklog, ACopyingFollowerCannotReplaceTheLeaderThatItFetchesFrom) {
+  write_past_third(70);
+  ASSERT_TRUE(rig_.node(3).is_copying);
+  const auto fetch = std::make_shared<base::SteadyTime>(rig_.now());
+  rig_.replica(1).on_fetch(3, fetch);
+  EXPECT_TRUE(rig_.replica(1).is_indispensable());
 }
 
 TEST_F(LogBacklog, CommitsWaitForFollowersThatAllFetchTheSameKey) {
   rig_.node(3).is_stalled = true;
   write(2);
-  EXPECT_FALSE(rig_.replica(1).on_fetch(3));
+  EXPECT_FALSE(rig_.replica(1).on_fetch(3, {}));
   rig_.node(3).is_stalled = false;
   rig_.run();
   rig_.node(2).is_stalled = rig_.node(3).is_stalled = true;
   write(1);
-  EXPECT_TRUE(rig_.replica(1).on_fetch(2));
-  EXPECT_TRUE(rig_.replica(1).on_fetch(3));
+  EXPECT_TRUE(rig_.replica(1).on_fetch(2, {}));
+  EXPECT_TRUE(rig_.replica(1).on_fetch(3, {}));
 }
 
 }  // namespace

@@ -1,4 +1,6 @@
 // Followers that must fetch keys, as for an opaque effect or a renewal just before an expiry.
+#include <memory>
+
 #include <gtest/gtest.h>
 
 #include "tests/unit/ring/log/rig.h"
@@ -27,7 +29,7 @@ TEST(LogFetch, ASlowCommitAloneDoesNotPauseTheLeader) {
 TEST(LogFetch, TheLeaderPausesUntilAFetchingFollowerHasCaughtUp) {
   Rig rig;
   stall_both_followers(rig);
-  rig.replica(1).on_fetch(2);
+  rig.replica(1).on_fetch(2, {});
   rig.submit(1, 2, "b");
   EXPECT_EQ(rig.node(1).executed, Texts{"a"});
   rig.node(2).is_stalled = false;
@@ -41,9 +43,73 @@ TEST(LogFetch, TheLeaderDoesNotPauseForAFollowerThatItDoesNotNeed) {
   rig.node(3).is_stalled = true;
   rig.submit(1, 1, "a");
   rig.run(200);
-  rig.replica(1).on_fetch(3);
+  rig.replica(1).on_fetch(3, {});
   rig.submit(1, 2, "b");
   EXPECT_EQ(rig.replies(1), (Texts{"a", "b"}));
+}
+
+/// Node 1 leads, and node 3 lacks the committed write "a", for which it fetches a key.
+class LogFetchDuringStall : public ::testing::Test {
+ protected:
+  LogFetchDuringStall() {
+    rig_.campaign(1);
+    rig_.drops = [](const rig::Envelope& one) { return one.to == 3 && rig::is_append(one); };
+    rig_.submit(1, 1, "a");
+    rig_.run(1'000);
+    rig_.replica(1).on_fetch(3, fetch_);
+  }
+  void stall_leader() {
+    rig_.node(1).is_stalled = true;
+    rig_.submit(1, 2, "b");
+    rig_.run(700);
+  }
+
+  Rig rig_;
+  std::shared_ptr<base::SteadyTime> fetch_ = std::make_shared<base::SteadyTime>(rig_.now());
+};
+
+TEST_F(LogFetchDuringStall, TheFollowerThatHasAllEntriesTakesOver) {
+  stall_leader();
+  EXPECT_TRUE(rig_.replica(2).is_leader());
+}
+
+TEST_F(LogFetchDuringStall, TheFollowerThatLacksACommittedEntryGetsNoOffer) {
+  rig_.node(2).is_stalled = true;
+  stall_leader();
+  rig_.run(1'000);
+  EXPECT_GT(rig_.sent<LeaderTransfer>(1, 2).size(), 1U);
+  EXPECT_TRUE(rig_.sent<LeaderTransfer>(1, 3).empty());
+}
+
+TEST_F(LogFetchDuringStall, AFollowerThatStillLagsAfterItsFetchCannotReplaceTheLeader) {
+  fetch_.reset();
+  stall_leader();
+  EXPECT_TRUE(rig_.replica(1).is_indispensable());
+}
+
+TEST_F(LogFetchDuringStall, NorCanOneThatHasFallenSilent) {
+  rig_.isolate(3);
+  stall_leader();
+  EXPECT_TRUE(rig_.replica(1).is_indispensable());
+}
+
+TEST_F(LogFetchDuringStall, ASlowFetchThatNoCommitNeedsMovesNoLeader) {
+  rig_.run(10'000);
+  EXPECT_TRUE(rig_.replica(1).is_leader());
+  EXPECT_TRUE(rig_.sent<LeaderTransfer>(1, 2).empty());
+}
+
+TEST(LogFetch, AnIdleLeaderOffersItsRangeIfCommitsWaitForAFetchThatIsNotKnownToBeSlow) {
+  for (const bool is_busy : {false, true}) {
+    Rig rig;
+    stall_both_followers(rig);
+    const auto fetch = std::make_shared<base::SteadyTime>(rig.now());
+    rig.replica(1).on_fetch(2, fetch);
+    rig.replica(1).on_fetch(3, fetch);
+    rig.node(1).busy.on_busy(1, base::Millis(is_busy ? 1'000 : 0), rig.now());
+    rig.run(700);
+    EXPECT_EQ(rig.sent<LeaderTransfer>(1, 2).empty(), is_busy);
+  }
 }
 
 /// Returns the standing of node 3 after its store has found a fetched key to be ahead.

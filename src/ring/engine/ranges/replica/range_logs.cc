@@ -538,8 +538,8 @@ bool RangeLogs::leads(const LeaderTerm& term) const {
          replica->log().hard_state().term == term.term;
 }
 
-bool RangeLogs::on_fetch(const LeaderTerm& term, NodeId follower) {
-  return leads(term) && find(term.ballot)->log().on_fetch(follower);
+bool RangeLogs::on_fetch(const LeaderTerm& term, NodeId follower, log::OpenFetch fetch) {
+  return leads(term) && find(term.ballot)->log().on_fetch(follower, std::move(fetch));
 }
 
 bool RangeLogs::will_apply(std::string_view key, const Version& version) const {
