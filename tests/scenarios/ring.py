@@ -59,9 +59,13 @@ class ScenarioRing(GrowingRing):
         super().__init__(folder, plan.io, plan.shape.store, LAYOUTS[plan.shape.layout], options)
 
     @property
+    def slowness(self) -> float:
+        """Grows with the processes that wait for a CPU."""
+        return max(1, os.getloadavg()[0] / os.cpu_count())
+
+    @property
     def patience_seconds(self) -> float:
-        """Grows with the data, and with the processes that wait for a CPU."""
-        return (PATIENCE_SECONDS + self.data_bytes / MIB) * max(1, os.getloadavg()[0] / os.cpu_count())
+        return (PATIENCE_SECONDS + self.data_bytes / MIB) * self.slowness
 
     def wait(self, condition, what: str):
         """A client's failure explains more than the timeout that follows it."""

@@ -72,6 +72,8 @@ class RingRun:
         node.strikes += 1
         with FAULTS[event.name](self.ring, node):
             time.sleep(event.seconds)
+            self.tell("the other nodes serve meanwhile")
+            rules.check_served(self.ring)
         self.tell("the ring heals")
         # A ring looks healthy until it notices a fault, so requests must pass between two looks.
         self.ring.wait_healthy()

@@ -3,9 +3,13 @@
 import contextlib
 import hashlib
 import os
+import random
 import time
 
+from scenarios.client import Client
 from scenarios.connection import Connection
+from scenarios.patterns import UNKNOWN
+from scenarios.plan import Use
 from scenarios.ring import MIB
 from support.backlog import figure, rack_of, temporary_keys
 from support.converging_ring import name_of
@@ -15,6 +19,8 @@ from support.steady_load import ATTEMPTS
 UNCOUNTED_BYTES = 32 * MIB
 DURABLE_BYTES = 128 * MIB  # The default of durable_memory.
 VOLUME_BYTES_MIN = 200_000_000
+PROBE_KEYS = 64  # Enough to reach every range.
+OUTAGE_SECONDS_MAX, SLOW_COMMAND_KEYS = 45, 16_384
 PAGE_KEYS, PAGE_BYTES = 2000, 8 * MIB
 
 
@@ -36,6 +42,17 @@ def check_calm(ring):
         if seen == calm:
             return
     raise AssertionError("the ring keeps electing or copying without an event: terms %s, then %s; copying: %s" % (calm[0], *seen))
+
+
+def check_served(ring):
+    """Every range takes writes while a fault lasts. Only a wide command may keep them waiting for most of a minute."""
+    began = time.monotonic()
+    with contextlib.closing(Client(ring, Use("probe", 0, 0, 0, 1, 1), random.Random(0))) as client:
+        while client.call("DEL", *("probe:%d" % number for number in range(PROBE_KEYS))) is UNKNOWN:
+            pass
+    seconds = time.monotonic() - began
+    has_wide_commands = any(use.name == "bulk" and use.items >= SLOW_COMMAND_KEYS for use in ring.settings.uses)
+    assert has_wide_commands or seconds < OUTAGE_SECONDS_MAX * ring.slowness, "the other nodes took no write for %d s" % seconds
 
 
 def _disk_bytes(node) -> int:
