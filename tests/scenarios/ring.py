@@ -18,7 +18,7 @@ from support.trial_ring import CLIENT_PORT, CONSOLE_PORT, TrialMachine, TrialNod
 MIB = 1 << 20
 HOME = "/placeholder"
 ITEM_OVERHEAD_BYTES = 400  # A server's structures and the record of the key's version.
-WIDE_KEY_BYTES = 1024  # What a server needs for each key of a wide command.
+WIDE_KEY_BYTES = 1024  # What a server and a node each need for one key of a wide command.
 LONG_COPY_BYTES, RAISED_LIMIT_BYTES = 100 * MIB, 8192 * MIB
 SPARE_BYTES = 32 * MIB
 
@@ -49,7 +49,8 @@ class ScenarioRing(GrowingRing):
         sizes = {PATTERNS[use.name]: use.items * (use.item_bytes * 5 // 4 + ITEM_OVERHEAD_BYTES) for use in plan.uses}
         self.data_bytes = sum(pattern.copies * size for pattern, size in sizes.items())
         self.copy_room = sum(each.copies * each.copy_factor * size for each, size in sizes.items() if each.needs_types)
-        self.copy_room += sum(use.items * WIDE_KEY_BYTES for use in plan.uses if use.name == "bulk")
+        self.wide_keys = sum(use.items for use in plan.uses if use.name == "bulk")
+        self.copy_room += self.wide_keys * WIDE_KEY_BYTES
         self.largest_key_bytes = max((size for each, size in sizes.items() if each.needs_types), default=0)
         self.maxmemory = self.data_bytes * 4 // 3 + SPARE_BYTES + (self.copy_room if plan.shape.store == "redis" else 0)
         self.memory_limit = (256 if self.data_bytes < 32 * MIB else 1024) * MIB

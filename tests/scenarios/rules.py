@@ -10,7 +10,7 @@ from scenarios.client import Client
 from scenarios.connection import Connection
 from scenarios.patterns import UNKNOWN
 from scenarios.plan import Use
-from scenarios.ring import MIB
+from scenarios.ring import MIB, WIDE_KEY_BYTES
 from support.backlog import figure, rack_of, temporary_keys
 from support.converging_ring import name_of
 from support.faulty_ring import HANDOVER_SECONDS
@@ -51,8 +51,8 @@ def check_served(ring):
         while client.call("DEL", *("probe:%d" % number for number in range(PROBE_KEYS))) is UNKNOWN:
             pass
     seconds = time.monotonic() - began
-    has_wide_commands = any(use.name == "bulk" and use.items >= SLOW_COMMAND_KEYS for use in ring.settings.uses)
-    assert has_wide_commands or seconds < OUTAGE_SECONDS_MAX * ring.slowness, "the other nodes took no write for %d s" % seconds
+    assert ring.wide_keys >= SLOW_COMMAND_KEYS or seconds < OUTAGE_SECONDS_MAX * ring.slowness, \
+        "the other nodes took no write for %d s" % seconds
 
 
 def _disk_bytes(node) -> int:
@@ -78,9 +78,15 @@ def _further_snapshot_bytes(ring, node) -> int:
     return max(0, min(figure(node, "cmdstat_copy"), other_racks) - 1) * ring.largest_key_bytes
 
 
+def _idle_bytes(ring) -> int:
+    """An idle node keeps no more than its log's tail beside its store."""
+    return ring.memory_limit // 4 + _store_bytes(ring)
+
+
 def check_sizes(ring):
+    node_bytes = max(ring.memory_limit + _store_bytes(ring), _idle_bytes(ring) + ring.wide_keys * WIDE_KEY_BYTES)
     for node in ring.running():
-        _check_size(node, "its peak", node.server.process.peak_rss_kb() << 10, ring.memory_limit + _store_bytes(ring))
+        _check_size(node, "its peak", node.server.process.peak_rss_kb() << 10, node_bytes)
         if ring.kind == "managed":
             peak = figure(node, "used_memory_peak")
             planned = ring.maxmemory * 9 // 8 + ring.copy_room + 64 * MIB
@@ -89,10 +95,9 @@ def check_sizes(ring):
 
 
 def check_returned(ring):
-    """An idle node keeps no temporary key and no raised limit, and no more memory than its log's tail."""
+    """An idle node keeps no temporary key and no raised limit, and returns its memory."""
     for node in ring.running():
-        limit = ring.memory_limit // 4 + _store_bytes(ring)
-        ring.wait(lambda: node.server.process.rss_kb() << 10 <= limit, "%s returns its memory" % name_of(node))
+        ring.wait(lambda: node.server.process.rss_kb() << 10 <= _idle_bytes(ring), "%s returns its memory" % name_of(node))
         if node.store:
             ring.wait(lambda: not temporary_keys(node), "%s has no temporary key" % name_of(node))
             ring.wait(lambda: figure(node, "maxmemory") == ring.maxmemory, "%s has its configured limit" % name_of(node))

@@ -35,6 +35,8 @@ WAIT_SECONDS = 600 if IS_SLOW else PATIENCE_SECONDS
 MEMORY_LIMIT = 6 * (401 if IS_SLOW else 41) * MEGABYTE
 # What a node takes apart from requests and replies.
 RESTING_BYTES = 60 * MEGABYTE
+# What a node takes with its store and its log's tail, and what the manual adds for each key of a command.
+USUAL_BYTES, BYTES_PER_KEY = 300 * MEGABYTE, 1024
 # A leader whose store is silent for this long hands its range over.
 STALL_SECONDS = 0.6
 FORMAT_2 = Path(__file__).resolve().parents[2] / "data/ring_backup/format2.kvb"
@@ -221,6 +223,9 @@ def test_commands_with_many_keys_fail_no_client_and_keep_the_leader(tmp_path, st
                 assert client.value("WAIT", 2, 0) == 2
         check_new_elections(ring.wait_healthy(), elections)
         assert count_of(ring, "log_copies") == copies
+        peak = max(node.server.process.peak_rss_kb() * 1024 for node in ring.nodes)
+        print("The highest peak was %d MB." % (peak // MEGABYTE))
+        assert BUILD != "release" or peak < USUAL_BYTES + MANY_KEYS * BYTES_PER_KEY
 
 
 def test_a_leader_gets_time_for_the_keys_of_a_short_command(tmp_path):
