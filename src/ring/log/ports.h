@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <vector>
 
@@ -15,9 +14,6 @@
 #include "ring/model/grace.h"
 
 namespace kvferry::convergence::log {
-
-/// The time at which a follower's fetch began. It expires when the leader has answered that fetch.
-using OpenFetch = std::weak_ptr<const base::SteadyTime>;
 
 class Outbox {
  public:

@@ -38,6 +38,9 @@ inline constexpr int kSavesPerElection = 3;
 /// A change of leader, with a repeated election or a new log, takes at most this many saves.
 inline constexpr int kSavesPerLeaderChange = 12;
 
+/// The time at which a follower's fetch began. It expires when the leader has answered that fetch.
+using OpenFetch = std::weak_ptr<const base::SteadyTime>;
+
 class Grace {
  public:
   /// It may outlive the Grace.

@@ -159,7 +159,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   FetchReply reply_;
   Respond<FetchReply> respond_;
   std::uint64_t generation_;
-  std::shared_ptr<const base::SteadyTime> began_;  // A leader watches it as a log::OpenFetch.
+  std::shared_ptr<const base::SteadyTime> began_;  // A leader watches it as an OpenFetch.
   std::vector<std::size_t> wave_;  // These and `next_` are indexes into the wanted keys.
   std::size_t next_ = 0;
   std::size_t bytes_ = 0;

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "ring/engine/state/layout.h"
-#include "ring/log/ports.h"
+#include "ring/model/grace.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
@@ -41,7 +41,7 @@ class LocalLogs {
   /// Whether this node leads that log in that term.
   virtual bool leads(const LeaderTerm& term) const = 0;
   /// Reports a follower's fetch to that leader. Returns whether its commits wait for the follower.
-  virtual bool on_fetch(const LeaderTerm& term, NodeId follower, log::OpenFetch fetch) = 0;
+  virtual bool on_fetch(const LeaderTerm& term, NodeId follower, OpenFetch fetch) = 0;
   /// Whether this node's replica is about to give the key that version, by applying its log.
   virtual bool will_apply(std::string_view key, const Version& version) const = 0;
   /// Whether the owner is a current replica of the range's log, and that log has all entries that

@@ -538,7 +538,7 @@ bool RangeLogs::leads(const LeaderTerm& term) const {
          replica->log().hard_state().term == term.term;
 }
 
-bool RangeLogs::on_fetch(const LeaderTerm& term, NodeId follower, log::OpenFetch fetch) {
+bool RangeLogs::on_fetch(const LeaderTerm& term, NodeId follower, OpenFetch fetch) {
   return leads(term) && find(term.ballot)->log().on_fetch(follower, std::move(fetch));
 }
 

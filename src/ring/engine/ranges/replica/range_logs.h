@@ -81,7 +81,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool are_up_to_date() const override;
   base::Millis site_lag_of(NodeId id) const override;
   bool leads(const LeaderTerm& term) const override;
-  bool on_fetch(const LeaderTerm& term, NodeId follower, log::OpenFetch fetch) override;
+  bool on_fetch(const LeaderTerm& term, NodeId follower, OpenFetch fetch) override;
   bool will_apply(std::string_view key, const Version& version) const override;
   bool is_followed_by(NodeId owner, const Range& range) const override;
   Role role_of(NodeId owner, const Range& range) const override;
