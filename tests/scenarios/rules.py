@@ -46,10 +46,9 @@ def check_calm(ring):
 
 def check_served(ring):
     """Every range takes writes while a fault lasts. Only a wide command may keep them waiting for most of a minute."""
-    began = time.monotonic()
+    began, keys = time.monotonic(), ["probe:%d" % number for number in range(PROBE_KEYS)]
     with contextlib.closing(Client(ring, Use("probe", 0, 0, 0, 1, 1), random.Random(0))) as client:
-        while client.call("DEL", *("probe:%d" % number for number in range(PROBE_KEYS))) is UNKNOWN:
-            pass
+        ring.wait(lambda: client.call("DEL", *keys) is not UNKNOWN, "the other nodes take a write")
     seconds = time.monotonic() - began
     assert ring.wide_keys >= SLOW_COMMAND_KEYS or seconds < OUTAGE_SECONDS_MAX * ring.slowness, \
         "the other nodes took no write for %d s" % seconds
