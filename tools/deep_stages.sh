@@ -48,7 +48,8 @@ sanitized_unit_tests() {
 sanitized_system_tests() {
   local system_files
   mapfile -t system_files < <(selected_files | grep -vxF "$large_values")
-  prepare_sanitizer "$1" && KVFERRY_DIFFERENTIAL_COMMANDS=${KVFERRY_DIFFERENTIAL_COMMANDS:-5000} system_tests "$1" "${wrapper[@]}"
+  prepare_sanitizer "$1" && KVFERRY_DIFFERENTIAL_COMMANDS=${KVFERRY_DIFFERENTIAL_COMMANDS:-5000} system_tests "$1" "${wrapper[@]}" &&
+    { [ "$1" != asan ] || play_generated_routes; }
 }
 sanitized_large_values() {
   [[ $(selected_files) == *"$large_values"* ]] || { echo "Skipped, because these tests are not in quarter $quarter."; return; }
@@ -62,6 +63,11 @@ slow_tests() { build release && PYTEST_ADDOPTS="-m slow" without_large_values lo
 scenarios_per_week=60
 play_scenarios() {
   build release && tests/scenarios/play $(($(date +%s) / (7 * 86400) * scenarios_per_week)) --count $scenarios_per_week
+}
+
+routes_per_week=600
+play_generated_routes() {
+  KVFERRY_BINARY=build/asan/kvferry tests/system/lua/generated_routes/play $(($(date +%s) / (7 * 86400) * routes_per_week)) --count $routes_per_week
 }
 
 upgrade_tests() {
