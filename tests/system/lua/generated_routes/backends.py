@@ -7,7 +7,7 @@ import struct
 from collections import deque
 from dataclasses import dataclass
 
-from generated_routes.plan import KEY_NUMBER, LARGE_BYTES, value_for
+from generated_routes.plan import BRIDGED_BACKEND, KEY_NUMBER, LARGE_BYTES, value_for
 from support.redis import bulk
 
 STORAGE_COMMANDS = [b"set", b"add", b"replace", b"append", b"cas"]
@@ -90,7 +90,7 @@ class Connection:
 class Held:
     event: int  # This is the number of the event during which the request arrived.
     reply: bytes
-    is_routed: bool  # The proxy's own requests, such as `version`, are answered as soon as their turn comes.
+    key: bytes  # This is empty for the proxy's own requests, such as `version`, which are answered as soon as their turn comes.
 
 
 class Backend:
@@ -99,7 +99,7 @@ class Backend:
 
     def __init__(self, name: str, run):
         self.name, self._run, self._queues = name, run, {}
-        self._has_answered = False
+        self._is_redis, self._has_answered = run.plan.is_redis and name != BRIDGED_BACKEND, False
         self.socket = socket.create_server(("127.0.0.1", 0))
         self.port = self.socket.getsockname()[1]
         run.sockets.add(self)
@@ -108,21 +108,20 @@ class Backend:
         self._queues[Connection(self._run.sockets, self.socket.accept()[0], self._on_input)] = deque()
 
     def _on_input(self, connection: Connection):
-        plan = self._run.plan
-        while parsed := (parse_redis if plan.is_redis else parse_memcached)(connection.unread):
+        while parsed := (parse_redis if self._is_redis else parse_memcached)(connection.unread):
             size, commands = parsed
             data, connection.unread = connection.unread[:size], connection.unread[size:]
             number = KEY_NUMBER.search(data)
             if number:
                 self._run.record(("key " + number[1].decode(), "backend " + self.name), (data,))
-            replies = Replies(plan.seed, self.name)
-            reply = replies.redis(commands) if plan.is_redis else replies.memcached(commands)
-            self._queues[connection].append(Held(self._run.event_number, reply, bool(number)))
+            replies = Replies(self._run.plan.seed, self.name)
+            reply = replies.redis(commands) if self._is_redis else replies.memcached(commands)
+            self._queues[connection].append(Held(self._run.event_number, reply, number[1] if number else b""))
         self._send(connection, 0)
 
     def _send(self, connection: Connection, count: int):
         queue = self._queues[connection]
-        while queue and (count > 0 or not queue[0].is_routed):
+        while queue and (count > 0 or not queue[0].key):
             connection.send(queue.popleft().reply)
             count -= 1
 
@@ -141,11 +140,17 @@ class Backend:
     def can_close(self) -> bool:
         """A Redis pool that loses a connection before its first reply reconnects after a random delay, and fails requests
         meanwhile. With several workers, it also depends on the worker whether a connection has had a reply."""
-        plan = self._run.plan
-        return not plan.is_redis or plan.workers == 1 and self._has_answered
+        return not self._is_redis or self._run.plan.workers == 1 and self._has_answered
 
     def close_connections(self):
+        """A backend with a single request first sends half of the reply. Among several, the first one is not defined."""
+        waiting = [held for connection in self._heads() for held in self._queues[connection]]
         for connection in self._heads():
+            if len(waiting) == 1:
+                half = waiting[0].reply[:len(waiting[0].reply) // 2]
+                connection.send(half)
+                if b"\n" in half:  # In memcached, the failed response would show uninitialised memory for the value's rest.
+                    self._run.outcome.excluded_keys.add(waiting[0].key)
             connection.close()
         self._has_answered = False
 

@@ -42,9 +42,12 @@ def judge(plan: Plan, programs: Programs) -> Optional[Failure]:
         failure = _fault_of(eager) or _first_difference(stopped, eager, lambda records, _other: records)
     if failure or plan.is_redis or not programs.memcached:
         return failure
-    while stopped.excluded_keys or stopped.has_skippable_wait and not stopped.setup.avoids_differences:
-        plan = plan.without_requests(stopped.excluded_keys)
-        stopped = run(plan, replace(stopped.setup, avoids_differences=True))
+    # Leaving out one request or wait changes the course of the others, which may then meet a listed difference themselves.
+    while not stopped.fault:
+        reduced = plan.without_requests(stopped.excluded_keys)
+        if reduced == plan and (stopped.setup.avoids_differences or not stopped.has_skippable_wait):
+            break
+        plan, stopped = reduced, run(reduced, replace(stopped.setup, avoids_differences=True))
     reference = run(plan, Setup(programs.memcached, "default", avoids_differences=True))
     return _fault_of(stopped) or _first_difference(stopped, reference, _normalize) or _fault_of(reference)
 

@@ -2,10 +2,11 @@
 -- with memcached avoid them: the script skips such a wait, and the driver drops any other such client request from the plan.
 
 local SKIPS_WAITS = os.getenv("ROUTES_AVOID_DIFFERENCES") == "1"
+local HAS_FLASH = os.getenv("ROUTES_HAS_FLASH") == "1"
 local ONE_READ_BYTES = 8192
 
--- This table survives a reload. It holds what is known of each client request, by its number.
-differences = differences or { requests = {} }
+-- This table survives a reload. `requests` holds what is known of each client request, by its number.
+differences = differences or { requests = {}, kept_pools = {} }
 local requests = differences.requests
 
 local function exclude(id)
@@ -90,11 +91,12 @@ function differences.on_wait_over(trace, is_exhausted)
     if is_exhausted and trace:has_sub_functions() and request.unfinished_functions > 1 then exclude(trace.id) end
 end
 
--- memcached's store refuses `replace`, and counts an error, which arithmetic may give, as good. Whether memcached answers a quiet
--- request depends on the request that has produced the response.
+-- memcached's store refuses `replace`, and `append` on flash, and it counts an error, which arithmetic may give, as good. Whether
+-- memcached answers a quiet request depends on the request that has produced the response.
 function differences.on_enqueue(id, req, target)
     local command = req:command()
     local may_fail_in_store = command == mcp.CMD_REPLACE or command == mcp.CMD_INCR or command == mcp.CMD_MA
+        or HAS_FLASH and command == mcp.CMD_APPEND
     if target == "store" and may_fail_in_store then exclude(id) end
     if requests[id].is_quiet and (target == "store" or not is_quiet(req)) then exclude(id) end
 end
@@ -132,10 +134,11 @@ function for_close(id, res)
     return res
 end
 
--- In memcached, the callback for a failed sub-function finds that result through the context already.
-function for_callback(trace, rctx, res)
+-- memcached classifies a sub-function's failure before the callback runs. The callback finds it through the context, and cannot
+-- take that class away.
+function for_callback(trace, res, ...)
     if trace:has_sub_functions() and not res:ok() then exclude(trace.id) end
-    return rctx
+    return ...
 end
 
 -- memcached suppresses a hit that a mutator has built for a quiet request.

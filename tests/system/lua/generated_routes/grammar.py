@@ -5,7 +5,8 @@ Each statement is valid wherever it stands, so the shrinker may remove any of th
 
 - `t` is the slot's Trace (harness.lua), `req` the request, and `res` the latest result.
 - `kept` is a request that the function holds, and `seen` is the latest response that a callback has received.
-- `out` and `answer` are the slot's reusable request and response.
+- `out` and `put` are the slot's reusable requests, and `answer` is its reusable response. memcached cannot reuse a request
+  without a value once it has had one, so its fragments keep the two kinds apart.
 """
 
 import random
@@ -39,12 +40,12 @@ COMMON = {
     "return": [(5, "res or @constant"), (5, "rctx:best_result(@all) or @constant"), (2, "rctx:worst_result(@all)"),
                "seen or res", "@constant", (2, "@built"), (0.3, "nil")],
     "callback": [(3, "t:response('callback', res)"), (3, "t:request('callback', req)"),
-                 (2, "t:response('other', for_callback(t, rctx, res):@getter)"),
+                 (2, "t:response('other', for_callback(t, res, rctx):@getter)"),
                  (2, "t:response('seen', seen); seen = res"), "mcp.stat(2, 1)", "mcp.log_req(req, res, 'callback')",
-                 "t:note('value', 'callback', req:match_res(@bytes))", (0.3, "if not res:hit() then error('drawn') end"),
+                 (2, "t:note('value', 'callback', @response_reader)"), (0.3, "if not res:hit() then error('drawn') end"),
                  (2, "if @outcome then return @verdict end"), "if @outcome then return t:resume(@verdict) end"],
     "outcome": ["res:hit()", "res:ok()", "not res:hit()"],
-    "verdict": ["mcp.WAIT_GOOD", "mcp.WAIT_OK", "mcp.WAIT_ANY"],
+    "verdict": ["for_callback(t, res, mcp.WAIT_GOOD)", "for_callback(t, res, mcp.WAIT_OK)", "mcp.WAIT_ANY"],
     "bytes": ["for_bytes(t.id, res)"],
     "size": [(5, "10"), "3000", "70000"],
 }
@@ -53,14 +54,14 @@ MEMCACHED = {
     "made": [(2, r"mcp.request('mg m' .. req:key() .. ' v k O7\r\n')"), r"mcp.request('get ' .. req:key() .. '\r\n')",
              r"mcp.request('delete ' .. req:key() .. '\r\n')", (2, "new_write(req, @size)"), "copy_of(req, req)",
              "copy_of(req, for_value(t.id, res))", "filled(req, write_read, out, req)",
-             "filled(req, write_other, out, 'md', 'ok' .. t.id)", r"filled(req, write_store, out, req, 'value\r\n')"],
+             "filled(req, write_other, out, 'md', 'ok' .. t.id)", r"filled(req, write_store, put, req, 'value\r\n')"],
     "protocol_edit": ["edit_meta(@held, 'flag_set', 'O', t.id)", "edit_meta(@held, 'flag_add', 'k')",
                       "edit_meta(@held, 'flag_del', 'k')", "edit_meta(@held, 'flag_replace', 'O', 'O', 'new')",
                       "edit_meta(@held, 'flag_token', 'O', 'Olonger')", "for_edit(req):token(key_token(req), 'e' .. req:key())",
                       "if is_response(res) and res:ok() then @bytes:flag_blank('O') end"],
     "request_reader": ["req:has_flag('v')", "kept:flag_token('O')", "kept:flag_token_int('O')", "req:token_int(3)",
                        "req:token(key_token(req))", "inspect_request(@held)", "rctx:tls_peer_cn()"],
-    "response_reader": ["kept:match_res(@bytes)", "pcall_values(inspect_response, @bytes)", "res:elapsed() >= 0"],
+    "response_reader": ["req:match_res(@bytes)", "pcall_values(inspect_response, @bytes)", "res:elapsed() >= 0"],
     "constant": [r"'SERVER_ERROR drawn\r\n'"],
     "built": ["filled(res, write_miss, answer, req)", "filled(res, write_error, answer)",
               r"filled(res, write_hit, for_building(t.id, answer), 'built\r\n', t.id)",

@@ -155,6 +155,7 @@ end
 function Trace:enqueue_and_wait(req, handle, timeout)
     local was_idle = self:track(req, handle)
     local res, is_late = self:perform({ handle = handle, timeout = timeout }, "enqueue_and_wait", req, handle)
+    -- If the wait was skipped, the request must still be queued.
     if was_idle and self.handles.states[handle] == "queued" then self.rctx:enqueue(req, handle) end
     return res, is_late
 end
@@ -201,7 +202,7 @@ function filled(fallback, mutator, object, ...)
 end
 
 -- Defines the proxy's two entry points. `pool_ports` lists the label and the port of each pool's backends.
-function configure(protocol, has_io_thread, pool_ports)
+function configure(client_protocol, has_io_thread, pool_ports)
     function mcp_config_pools()
         mcp.add_stat(1, "statements")
         mcp.add_stat(2, "callbacks")
@@ -209,6 +210,7 @@ function configure(protocol, has_io_thread, pool_ports)
         for name, members in pairs(pool_ports) do
             -- A backend that is marked bad fails at once only on the worker's own thread.
             local is_bad = name == "refused" or name == "down"
+            local protocol = name == "p5" and "memcache" or client_protocol  -- Redis seeds reach this pool through a bridge.
             local backends = {}
             for i, member in ipairs(members) do
                 backends[i] = mcp.backend({ label = member[1], host = "127.0.0.1", port = member[2], protocol = protocol,
@@ -217,6 +219,8 @@ function configure(protocol, has_io_thread, pool_ports)
             end
             pools[name] = mcp.pool(backends, { protocol = protocol, iothread = has_io_thread and not is_bad })
         end
+        -- memcached may crash if it collects an unused pool of the I/O thread.
+        if COLLECTOR == "default" then differences.kept_pools[pools] = true end
         return pools
     end
 

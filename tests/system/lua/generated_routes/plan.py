@@ -14,6 +14,7 @@ from support.redis import request
 # Each pool lists its mock backends. The pool "refused" has a port without a listener, and "down" is marked as down.
 POOLS = {"p1": ["b1"], "p2": ["b2"], "p3": ["b3"], "p4": ["b4"], "p5": ["b5"], "p6": ["b6", "b7"]}
 BACKENDS = [name for names in POOLS.values() for name in names]
+BRIDGED_BACKEND = "b5"  # This one always speaks memcached's protocol, and Redis seeds reach it through a bridge.
 PREFIXES = "abc"
 KEY_NUMBER = re.compile(rb"k(\d+)")
 LARGE_BYTES = 70_000

@@ -52,6 +52,7 @@ class Proxy:
         # With MALLOC_PERTURB_, glibc overwrites freed memory, so that even a release build shows a use after free.
         environment = {**os.environ, **flash.FROM_DISK, "MALLOC_PERTURB_": "165" if setup.collector == "eager" else "0",
                        "ROUTES_NOTES": "notes", "ROUTES_COLLECTOR": setup.collector, "ROUTES_TICK_SECONDS": str(tick_seconds),
+                       "ROUTES_HAS_FLASH": str(int(plan.has_flash)),
                        "ROUTES_AVOID_DIFFERENCES": str(int(setup.avoids_differences))}
         self.process = Process(argv, folder / "log", env=environment, cwd=folder)
 

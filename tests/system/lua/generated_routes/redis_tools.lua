@@ -6,6 +6,8 @@ function define_tools(pools)
     local handle = warm_up:new_handle(pools.refused)
     warm_up:ready({ f = function(rctx) return function(req) return rctx:enqueue_and_wait(req, handle) end end })
     mcp.attach(mcp.RESP_STRLEN, warm_up)
+    mcp.attach(mcp.RESP_ECHO, function(req) return mcp.route_local(req) end)
+    pools.p5 = mcp.bridge(pools.p5)
 
     inspect_request = mcp.req_inspector_new({ t = "cmdis", cmd = "get" }, { t = "argbegin", idx = 2, str = "a" },
         { t = "argis", idx = 4, str = "EX" }, { t = "argint", idx = 5 }, { t = "hasword", str = "NX" })

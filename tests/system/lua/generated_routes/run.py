@@ -61,7 +61,8 @@ def run(plan: Plan, setup: Setup) -> Outcome:
             except Fault as fault:
                 current.outcome.fault = fault.args
             return current.outcome
-    raise AssertionError("the machine is too slow even for timeouts of %.1f s" % TICKS_SECONDS[-1])
+    current.outcome.fault = ("early timeout", "even a timeout of %.1f s has expired while the proxy was busy" % tick_seconds)
+    return current.outcome
 
 
 class _Run:
@@ -157,6 +158,8 @@ class _Run:
         stats = {**self._stats(""), **self._stats(" proxy")}
         if stats["proxy_req_active"]:
             raise Fault("hang", "all backends have answered, but %d requests are still active" % stats["proxy_req_active"])
+        if self.outcome.setup.collector == "eager" and self.plan.workers == 1 and stats["buffer_memory_used"]:
+            raise Fault("leak", "all requests have ended, but buffer_memory_used is %d" % stats["buffer_memory_used"])
         self.record(("stats", "user counters"), (b"%d" % stats["user_statements"], b"%d" % stats["user_callbacks"]))
         # One orderly shutdown for each plan suffices to show what the destructors or the leak detector find.
         if self.outcome.setup.collector == "eager" and not self._proxy.ends_cleanly():
@@ -194,7 +197,7 @@ class _Run:
             if not self._holds:
                 break
             self._wait(lambda: self._active_keys, "a short timeout expires")
-        if self.outcome.setup.collector == "stopped":
+        if self.outcome.setup.collector == "stopped" and self.plan.workers == 1:  # The driver reaches only one worker.
             self._ask(b"get overdue\r\n")
             self._take_notes()
         end = (REDIS_END if self.plan.is_redis else MEMCACHED_END)[1]
