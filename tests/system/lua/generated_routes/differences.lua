@@ -46,6 +46,11 @@ function differences.skips_wait(id, handles, wait)
     return SKIPS_WAITS
 end
 
+-- memcached goes on visiting the handles after such a result has ended a wait, and sends what the function has queued meanwhile.
+function differences.on_enqueue_without_wait(trace)
+    if trace.had_early_result then exclude(trace.id) end
+end
+
 -- Returns whether this is the first function that the client request reaches.
 function differences.on_start(id, req)
     local is_first = not requests[id]

@@ -59,8 +59,9 @@ end
 -- Marks the end of a wait that has returned `value`. The wait has counted the results in `arrived` first.
 function Handles:count(wait, arrived, value)
     local left = wait.count and value or value and value == self.rctx:result(wait.handle) and 1 or 0
-    for handle = 0, HANDLE_MAX do arrived[#arrived + 1] = handle end
-    for _, handle in ipairs(arrived) do
+    local candidates = { table.unpack(arrived) }
+    for handle = 0, HANDLE_MAX do candidates[#candidates + 1] = handle end
+    for _, handle in ipairs(candidates) do
         local class = self:uncounted_class(handle)
         if class and left > 0 and wait_counts(wait, handle, class) then
             self.states[handle], left = "counted", left - 1

@@ -52,6 +52,7 @@ end
 function Trace:begin(req)
     self.id = req:key():match("k(%d+)")
     self.handles, self.queued, self.has_waited = new_handles(self.rctx), {}, false
+    self.had_early_result = false
     self.is_top_level = differences.on_start(self.id, req)
     self:request("start", req)
     step()
@@ -124,6 +125,7 @@ end
 
 function Trace:enqueue(req, handles)
     self.rctx:enqueue(req, handles)
+    differences.on_enqueue_without_wait(self)
     for _, handle in ipairs(type(handles) == "table" and handles or { handles }) do self:track(req, handle) end
 end
 
@@ -147,6 +149,7 @@ function Trace:perform(wait, method, ...)
     local value, is_late = self:call_wait(method, timeout, ...)
     waiting[self] = nil
     self.handles:count(wait, arrived, value)
+    self.had_early_result = #arrived > 0 and wait.count ~= 0 and not is_late
     differences.on_wait_over(self, wait.count and value < wait.count and not is_late)
     self:response(method, value, is_late)
     return value, is_late

@@ -129,7 +129,8 @@ class _Drawing:
         only_forwards = not reads_flash and self.happens(0.08)
         count = 1 if only_forwards else self.chance.randint(2, 4) if depth == 0 else self.chance.randint(1, 2)
         targets = [free_pools.pop() if reads_flash else self.target(functions, free_pools, depth) for _ in range(count)]
-        if only_forwards and depth == 0 and targets == ["store"]:  # No Lua would run that could see a listed difference.
+        # Some Lua must run before a request reaches the store, or nothing could recognise a listed difference.
+        if depth == 0 and targets[0] in ("store", *(each.name for each in functions if not each.body)):
             only_forwards = False
         writer = grammar.Writer(self.chance, {**self.rules, **(grammar.FLASH if reads_flash else {})}, count,
                                 may_call_internal=reads_flash or depth == 0 and not self.has_flash)
