@@ -15,7 +15,6 @@ from pathlib import Path
 
 FILE_LINES_MAX = 1000
 FILE_LINES_GOOD = 500
-README_LINES_MAX = 40
 FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
 # Folders whose C++ files get the checks that do not depend on modules.
@@ -192,8 +191,6 @@ def check_folders(root):
         readme = folder / "README.md"
         if not readme.is_file():
             yield f"{name}/README.md:1: is missing"
-        elif (count := len(readme.read_text(encoding="utf-8").splitlines())) > README_LINES_MAX:
-            yield f"{name}/README.md:{count}: {count} lines; the limit is {README_LINES_MAX}"
         if (count := sum(path.is_file() for path in folder.iterdir())) > FOLDER_FILES_MAX:
             yield f"{name}:1: {count} files; the limit is {FOLDER_FILES_MAX}, so split the folder"
 

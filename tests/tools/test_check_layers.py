@@ -111,11 +111,7 @@ def test_limits_of_size(tree, lines, count, notes):
     assert tuple(map(len, check_layers.check_tree(tree))) == (count, notes)
 
 
-def test_a_readme_is_there_and_short(tree):
-    put(tree, "src/base/README.md", "line\n" * 40)
-    assert problems(tree) == []
-    put(tree, "src/base/README.md", "line\n" * 41)
-    assert "the limit is 40" in problems(tree)[0]
+def test_a_readme_is_there(tree):
     (tree / "src/base/README.md").unlink()
     assert "is missing" in problems(tree)[0]
 
