@@ -13,7 +13,9 @@
 
 namespace kvferry::memcache {
 
-enum class ArgsError : std::uint8_t { None, BadLine, BadExptime, BadDelta };
+/// It has four bytes, so that TouchArgs has no padding. g++ returns that struct in one register and
+/// tests the flags of a shift, which valgrind reports as undefined if any shifted bit is.
+enum class ArgsError : std::uint32_t { None, BadLine, BadExptime, BadDelta };
 /// Returns the reply for `error`, including its "\r\n".
 std::string_view args_error_line(ArgsError error) noexcept;
 
