@@ -15,9 +15,6 @@
 namespace kvferry::lua {
 namespace {
 
-/// A larger file that fails to load is not read again, and keeps Lua's own error.
-constexpr std::size_t kDecodedScriptBytesMax = std::size_t{64} << 20;
-
 /// Text to append to an error. A std::string would leak, because Lua may raise while it exists.
 using ErrorNote = std::array<char, 512>;
 

@@ -3,9 +3,14 @@
 // Threads: any thread; loading blocks.
 #pragma once
 
+#include <cstddef>
+
 #include <lua.hpp>
 
 namespace kvferry::lua {
+
+/// A larger file that fails to load is not read again, and keeps Lua's own error.
+inline constexpr std::size_t kDecodedScriptBytesMax = std::size_t{64} << 20;
 
 /// Like luaL_loadfilex(), pushes the compiled file and returns LUA_OK, or pushes a message and
 /// returns an error code. It also reads the encodings that base::decode_text() can decode.

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <fstream>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -11,6 +12,8 @@
 #include "config/problem.h"
 #include "config/server_loader.h"
 #include "core/base/text.h"
+#include "core/base/text_file.h"
+#include "lua/script_file.h"
 #include "server/cli/start_check.h"
 #include "server/cli/subcommand.h"
 
@@ -25,10 +28,11 @@ constexpr std::string_view kCheckUsage =
     "A secret or script that is missing here is a warning, or an error with --strict.\n"
     "Lua files are run as by `kvferry memcached`, with --arg in the place of proxy_arg.\n";
 
-/// A file for the route library has a line that begins with a call of `routes`, and leaves the
-/// proxy's own functions to the library.
-bool is_for_route_library(const std::string& path) {
-  std::ifstream file(path);
+/// A file for the route library usually has a line that begins with a call of `routes`, and leaves
+/// the proxy's own functions to the library.
+bool seems_for_route_library(const std::string& path) {
+  const base::Result<std::string> text = base::read_text_file(path, lua::kDecodedScriptBytesMax);
+  std::istringstream file(text ? *text : std::string());
   bool has_routes = false;
   for (std::string line; std::getline(file, line);) {
     line.resize(std::min(line.size(), line.find("--")));
@@ -41,10 +45,8 @@ bool is_for_route_library(const std::string& path) {
   return has_routes;
 }
 
-config::LoadedServer server_for_scripts(const CheckOptions& options) {
+config::LoadedServer server_for_scripts(const CheckOptions& options, bool needs_library) {
   const std::string& first = options.paths.front();
-  const bool needs_library =
-      options.paths.size() == 1 && !options.lua_argument && is_for_route_library(first);
   config::LoadedServer server;
   server.loaded.files = options.paths;
   server.loaded.model.emplace().process.lua =
@@ -69,13 +71,7 @@ std::string settle_check_options(CheckOptions& options) {
   return options.paths.empty() ? "no file given" : "";
 }
 
-/// The result has a model only if no problem is an error.
-config::Loaded load_and_check(const CheckOptions& options) {
-  if (mcrouter::is_mcrouter_file(options.paths)) {
-    return mcrouter::load_file(options.paths.front());
-  }
-  config::LoadedServer server =
-      options.is_lua ? server_for_scripts(options) : config::load_server(options.paths);
+config::Loaded check_server(const CheckOptions& options, config::LoadedServer server) {
   config::Loaded& loaded = server.loaded;
   if (!loaded.model || loaded.files.empty()) {
     return std::move(loaded);
@@ -94,6 +90,26 @@ config::Loaded load_and_check(const CheckOptions& options) {
   return std::move(loaded);
 }
 
+/// The result has a model only if no problem is an error.
+config::Loaded load_and_check(const CheckOptions& options) {
+  if (mcrouter::is_mcrouter_file(options.paths)) {
+    return mcrouter::load_file(options.paths.front());
+  }
+  if (!options.is_lua) {
+    return check_server(options, config::load_server(options.paths));
+  }
+  // A single file is right if the server runs it with or without the route library. Its text only
+  // decides which is tried first, and so whose errors are reported.
+  const bool is_single = options.paths.size() == 1 && !options.lua_argument;
+  const bool is_library_first = is_single && seems_for_route_library(options.paths.front());
+  config::Loaded first = check_server(options, server_for_scripts(options, is_library_first));
+  if (first.model || !is_single) {
+    return first;
+  }
+  config::Loaded second = check_server(options, server_for_scripts(options, !is_library_first));
+  return std::move(second.model ? second : first);
+}
+
 }  // namespace
 
 std::optional<std::string> advise_on_scripts(const std::vector<std::string>& paths) {
@@ -102,7 +118,7 @@ std::optional<std::string> advise_on_scripts(const std::vector<std::string>& pat
     return std::nullopt;
   }
   const std::string_view library =
-      paths.size() == 1 && is_for_route_library(paths.front()) ? "routelib,proxy_arg=" : "";
+      paths.size() == 1 && seems_for_route_library(paths.front()) ? "routelib,proxy_arg=" : "";
   return fmt::format(
       "to run a Lua script, write kvferry memcached -l 127.0.0.1:22122 -o proxy_config={}{}",
       library, shell_word(fmt::to_string(fmt::join(paths, ":"))));

@@ -64,6 +64,22 @@ def test_the_error_names_the_line_and_the_character(tmp_path, loader):
         assert "part.lua" + line in error and cause in error, error
 
 
+@pytest.mark.parametrize("form", SAVED_FORMS)
+@pytest.mark.parametrize("prefix", ["", "do ", "local _ = 'mcp_config_pools' do "])
+def test_check_accepts_each_file_that_the_route_library_runs(tmp_path, form, prefix):
+    pools, routes = (LIBRARY % ('"127.0.0.1:9"', "main")).splitlines()
+    (tmp_path / "routes.lua").write_bytes(SAVED_FORMS[form]("%s\n%s%s%s\n" % (pools, prefix, routes, " end" if prefix else "")))
+    result = run("check", tmp_path / "routes.lua")
+    assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.parametrize("form", SAVED_FORMS)
+def test_check_reports_the_error_of_the_route_library(tmp_path, form):
+    (tmp_path / "routes.lua").write_bytes(SAVED_FORMS[form](LIBRARY % ('"127.0.0.1:9"', "other")))
+    result = run("check", tmp_path / "routes.lua")
+    assert result.returncode == 1 and "there is no pool or set other" in result.stderr
+
+
 def test_precompiled_and_missing_files_are_treated_as_in_lua(tmp_path, scripted, wire):
     proxy = scripted("""
         local path = "%s"
