@@ -252,6 +252,7 @@ struct Call {
   base::ByteChain stash;          // Reply bytes that wait for earlier replies.
   std::uint32_t owner_index = 0;  // Which part of a merge this is.
   std::uint32_t key_count = 1;    // For a get; the link counts misses with it.
+  std::uint16_t window_kib = 0;   // What a session has charged to its listener's window of values.
   bool is_done = false;           // The last part has arrived.
   bool is_paused = false;         // The sink has returned Flow::Pause.
   bool is_passed = false;         // Some of the reply has been forwarded.

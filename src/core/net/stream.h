@@ -132,6 +132,9 @@ class Stream : private base::ListHook<StreamTag> {
     }
   }
 
+  /// Acts like expect_large_input() for the next receive only.
+  void suspect_large_input() noexcept { direct_reads_left_ = 1; }
+
   void pause_reading() noexcept {
     is_paused_ = true;
     mark_dirty();

@@ -35,6 +35,7 @@
 #include "proxy/front/resp_options.h"
 #include "proxy/front/service_stats.h"
 #include "proxy/front/takeover.h"
+#include "proxy/front/value_window.h"
 #include "proxy/observe/key_tracker.h"
 #include "proxy/observe/sampler.h"
 
@@ -147,6 +148,8 @@ struct ServiceOptions {
   std::string_view cut_line = "SERVER_ERROR kvferry: connection to backend lost\r\n";
   /// A client's further requests wait while it has this many calls in flight.
   std::uint32_t inflight_max = 1024;
+  /// See ValueWindow.
+  bool has_value_window = false;
   /// At most this many requests of one client start in one event-loop iteration.
   std::uint32_t requests_per_turn = 320;
   /// A reply that waits behind earlier ones is buffered up to this size. Then its source is paused.
@@ -288,6 +291,7 @@ class Service final : public net::AcceptHandler {
   base::List<Session, SessionTag> sessions_;
   Takeover takeover_{*this};
   PausedReaders paused_readers_{*this, context_};
+  ValueWindow value_window_;
   std::string pool_name_;
   std::string refusal_;
   std::uint64_t pool_id_ = 1;  // Never 0, which Redis requests have in the slow log.

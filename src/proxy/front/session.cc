@@ -31,6 +31,10 @@ Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_
   is_locked_ = service.options_.credentials != nullptr;
   stream_->set_handler(*this);
   stream_->set_drain_notice(kOutputWindowBytes);
+  if (service.options_.has_value_window) {
+    stream_
+        ->suspect_large_input();  // io_uring would take a whole pipeline before it can be paused.
+  }
   service_.stats_->open_connections.add(listed_);
 }
 

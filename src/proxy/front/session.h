@@ -202,6 +202,7 @@ class Session final : public net::StreamHandler,
   std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
   /// Returns false if the request must wait. Nothing of it is consumed then.
   bool dispatch(const memcache::Request& request);
+  void send_in_window(call::Call& call, const memcache::Request& request);
   bool dispatch_streamed(const memcache::Request& request);
   call::Call& begin_call();
   void answer_locally(const memcache::Request& request);

@@ -386,13 +386,29 @@ bool Session::dispatch(const memcache::Request& request) {
     refuse_memory(request);
   } else if (is_sound(request)) [[likely]] {
     Call& call = make_call(request);
-    send(call, request);
+    if (request.value.size() >= net::kDirectBytesMin && service_.options_.has_value_window)
+        [[unlikely]] {
+      send_in_window(call, request);
+    } else {
+      send(call, request);
+    }
     if (request.key_count > call::kGetWindowKeys && !replies_.empty()) [[unlikely]] {
       hold(kBarrier);
     }
   }
   hold_if_full();
   return true;
+}
+
+void Session::send_in_window(Call& call, const memcache::Request& request) {
+  ValueWindow& window = service_.value_window_;
+  call.window_kib = window.add(request.value.size());
+  send(call, request);
+  if (!replies_.empty() && phase_ == Phase::Open &&
+      window.is_full(service_.context_.loop.blocks().live_bytes())) {
+    hold(kBarrier);
+    stream_->expect_large_input();
+  }
 }
 
 void Session::hold_if_full() {

@@ -57,6 +57,10 @@ ReplyOwner::Input Session::input() const {
 }
 
 void Session::on_call_ended(Call& call) {
+  if (call.window_kib != 0) [[unlikely]] {
+    const base::Nanos taken = service_.context_.loop.now() - call.origin.started;
+    service_.value_window_.remove(call.window_kib, std::chrono::duration_cast<base::Micros>(taken));
+  }
   listed_.set_last_active(service_.context_.loop.now());
   if (&call == body_.call()) {
     // The call was answered before its whole body arrived, so the rest is discarded.

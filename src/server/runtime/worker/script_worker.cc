@@ -55,6 +55,7 @@ ScriptWorker::~ScriptWorker() {
 }
 
 void ScriptWorker::describe_hooks(const std::string& tag, front::ServiceOptions& options) {
+  options.has_value_window = true;
   options.hooked = hooks().keyless(tag);
   if (options.allows_admin) {
     options.hooked |= hooks().refused(tag);
