@@ -142,11 +142,20 @@ void ConfigState::drop_cron(std::map<std::string, CronEntry, std::less<>>& entri
   entries.clear();
 }
 
+void ConfigState::collect() {
+  std::erase_if(kept_, [this](const auto& kept) {
+    const bool is_unused = kept.second.expired();
+    luaL_unref(vm_.main(), LUA_REGISTRYINDEX, is_unused ? kept.first : LUA_NOREF);
+    return is_unused;
+  });
+  lua_gc(vm_.main(), LUA_GCCOLLECT);
+}
+
 void ConfigState::revert() {
   globals_.restore();
   settings_ = std::move(settings_before_);
   drop_cron(next_cron_);
-  lua_gc(vm_.main(), LUA_GCCOLLECT);
+  collect();
 }
 
 void ConfigState::settle() {
@@ -154,7 +163,7 @@ void ConfigState::settle() {
   drop_cron(cron_);
   cron_ = std::move(next_cron_);
   next_cron_.clear();
-  lua_gc(vm_.main(), LUA_GCCOLLECT);
+  collect();
 }
 
 void ConfigState::add_cron(lua_State* lua, std::string_view name, base::Seconds every,

@@ -126,6 +126,10 @@ class ConfigState {
   };
   /// Registers the function at the top of the stack, and pops it.
   void add_cron(lua_State* lua, std::string_view name, base::Seconds every, bool reruns);
+  /// Keeps the registry's `ref` for as long as any thread holds `user`, and until the next load.
+  void keep_while_used(int ref, std::weak_ptr<const void> user) {
+    kept_.emplace_back(ref, std::move(user));
+  }
   /// Requests a reload, which take_reload_wish() reports. During a load it requests none.
   void wish_reload() { wants_reload_ = !is_loading_; }
 
@@ -133,6 +137,7 @@ class ConfigState {
   base::Result<LoadedScripts> run(base::SteadyTime now);
   base::Result<CompiledFile> run_file(const std::string& name);
   base::Result<void> call_protected(int arguments, int results, std::string_view what);
+  void collect();
   void drop_cron(std::map<std::string, CronEntry, std::less<>>& entries);
 
   Setup setup_;
@@ -142,6 +147,7 @@ class ConfigState {
   Settings settings_before_;
   std::map<std::string, CronEntry, std::less<>> cron_;
   std::map<std::string, CronEntry, std::less<>> next_cron_;
+  std::vector<std::pair<int, std::weak_ptr<const void>>> kept_;  // See keep_while_used().
   base::SteadyTime now_{};
   bool is_loading_ = false;
   bool wants_reload_ = false;

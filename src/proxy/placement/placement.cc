@@ -210,7 +210,7 @@ void Placement::build(const std::vector<LiveServer>& live) {
       rule_ = Rule::Random;
       break;
     case DistributionKind::Jump:
-      rule_ = Rule::Jump;
+      rule_ = options_.module_distribution == nullptr ? Rule::Jump : Rule::Module;
       break;
     case DistributionKind::Rendezvous:
       build_rendezvous(live);
@@ -293,9 +293,12 @@ std::uint64_t Placement::hash_of(std::string_view part) const noexcept {
   if (is_unhashed(part)) {
     return 0;
   }
-  return options_.hash_seed == 0 || options_.hash != HashKind::Xxh3
-             ? hash_key(options_.hash, part)
-             : hash_xxh3(part, options_.hash_seed);
+  if (options_.hash != HashKind::Xxh3) {
+    return hash_key(options_.hash, part);
+  }
+  return options_.module_hash == nullptr
+             ? hash_xxh3(part, options_.hash_seed)
+             : options_.module_hash(part.data(), part.size(), options_.hash_seed);
 }
 
 std::uint32_t Placement::slot_owner(std::uint64_t slot) const noexcept {
@@ -314,6 +317,11 @@ std::uint32_t Placement::index_of(std::uint64_t hash) const noexcept {
       return slot_owner(hash % slot_count_);
     case Rule::Jump:
       return order_[jump_bucket(hash, static_cast<std::uint32_t>(order_.size()))];
+    case Rule::Module: {
+      const ModuleDistribution& module = *options_.module_distribution;
+      const std::uint32_t position = module.select(hash, module.context);
+      return position < order_.size() ? order_[position] : kNoServer;
+    }
     case Rule::Rendezvous:
       return rendezvous_.index_of(hash);
     case Rule::Cluster:
@@ -407,6 +415,8 @@ std::string Placement::reason_of(std::uint64_t hash) const {
     case Rule::Jump:
       return "jump: bucket " +
              rank_text(jump_bucket(hash, static_cast<std::uint32_t>(order_.size())), order_.size());
+    case Rule::Module:
+      return "the script's module chooses the server";
     case Rule::Rendezvous:
       return "rendezvous: highest score of " + std::to_string(order_.size()) + " servers";
     case Rule::Cluster:

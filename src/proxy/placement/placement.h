@@ -116,6 +116,7 @@ class Placement {
     Modula,
     Random,
     Jump,
+    Module,
     Rendezvous,
     Cluster,
     Mcrouter,  // The hash is a position in order_.
