@@ -7,13 +7,17 @@
 namespace kvferry::lua {
 namespace {
 
+constexpr std::size_t kUsualEntries = 4;
+/// An error shows this much of the path to its entry.
+constexpr std::size_t kShownPathBytesMax = 120;
+
 struct Reader {
   lua_State* lua;
-  std::string path;  // The path of the current entry, for errors.
   std::string error;
+  std::string path;  // The path of the failed entry. It is composed while the walk returns.
 
   bool fail(std::string_view why) {
-    error = std::string(why) + " at " + (path.empty() ? "the returned value" : path);
+    error = why;
     return false;
   }
   bool read(ConfigValue& out, int depth);
@@ -60,7 +64,6 @@ bool Reader::read(ConfigValue& out, int depth) {
 
 bool Reader::read_table(ConfigValue& out, int depth) {
   if (depth == kConfigDepthMax) {
-    path.resize(std::min<std::size_t>(path.size(), 120));
     return fail("configuration table holds itself, or is nested deeper than " +
                 std::to_string(kConfigDepthMax) + " levels,");
   }
@@ -69,6 +72,7 @@ bool Reader::read_table(ConfigValue& out, int depth) {
     return fail("configuration table is nested too deep");
   }
   ConfigValue::Table table;
+  table.reserve(kUsualEntries);
   lua_pushnil(lua);
   while (lua_next(lua, -2) != 0) {
     const int key_type = lua_type(lua, -2);
@@ -79,12 +83,10 @@ bool Reader::read_table(ConfigValue& out, int depth) {
     lua_pushvalue(lua, -2);  // Reading a number as text would change the key under lua_next.
     read(key, depth);
     lua_pop(lua, 1);
-    const std::size_t before = path.size();
-    path += step_of(key);
     if (!read(value, depth + 1)) {
+      path.insert(0, step_of(key));
       return false;
     }
-    path.resize(before);
     lua_pop(lua, 1);
   }
   out.value = std::move(table);
@@ -126,7 +128,9 @@ struct Pusher {
   void operator()(const ConfigValue::Limiter& value) const { objects.push_limiter(value); }
   void operator()(const ConfigValue::Table& table) const {
     luaL_checkstack(lua, 4, "configuration table is nested too deep");
-    lua_newtable(lua);
+    const bool is_list = !table.empty() && std::holds_alternative<std::int64_t>(table[0].key.value);
+    const auto size = static_cast<int>(table.size());
+    lua_createtable(lua, is_list ? size : 0, is_list ? 0 : size);
     for (const auto& [key, value] : table) {
       push_config_value(lua, key, objects);
       push_config_value(lua, value, objects);
@@ -154,13 +158,16 @@ std::vector<ConfigValue::RedisPool> redis_pools_in(const ConfigValue& value) {
 }
 
 base::Result<ConfigValue> read_config_value(lua_State* lua) {
-  Reader reader{.lua = lua, .path = {}, .error = {}};
+  Reader reader{.lua = lua, .error = {}, .path = {}};
   ConfigValue value;
   const int top = lua_gettop(lua);
   const bool is_read = reader.read(value, 0);
   lua_settop(lua, top);
   if (!is_read) {
-    return base::Error(base::ErrorCode::InvalidInput, reader.error);
+    return base::Error(base::ErrorCode::InvalidInput,
+                       reader.error + " at " +
+                           (reader.path.empty() ? "the returned value"
+                                                : reader.path.substr(0, kShownPathBytesMax)));
   }
   return value;
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
-#include <random>
 #include <utility>
 
 #include "core/base/check.h"
@@ -29,11 +28,6 @@ bool is_logged(const pool::McpPool& pool) {
     }
   }
   return false;
-}
-
-std::uint64_t draw_seed() {
-  std::random_device device;
-  return (std::uint64_t{device()} << 32U) | device();
 }
 
 }  // namespace
@@ -66,7 +60,7 @@ bool NativeHook::build() {
     watch_logged_pools();
   }
   route_ = route::make_route(options.spec, setup(),
-                             {.seed = draw_seed(),
+                             {.seed = state_.draw_random(),
                               .bucket = options.shared_bucket,
                               .near_space = options.near_space,
                               .near_stores = state_.near_stores(),

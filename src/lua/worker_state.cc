@@ -1,6 +1,7 @@
 #include "lua/worker_state.h"
 
 #include <algorithm>
+#include <random>
 #include <utility>
 
 #include "core/call/answerer.h"
@@ -20,6 +21,12 @@ constexpr std::size_t kIdleGarbageBytesMax = std::size_t{256} * 1024;
 
 constexpr std::size_t kTracebackBytesMax = 4096;
 
+/// Returns a seed other than 0. This takes tens of microseconds in a virtual machine.
+std::uint64_t draw_seed() {
+  std::random_device device;
+  return (std::uint64_t{device()} << 32U) | device() | 1U;
+}
+
 std::string text_of_error(lua_State* lua, int index) {
   return lua_type(lua, index) == LUA_TSTRING ? std::string(text_at(lua, index)) : "(null)";
 }
@@ -32,7 +39,8 @@ WorkerState::WorkerState(const Setup& setup)
       vm_(setup.limits, this),
       globals_(vm_.main()),
       hooks_(setup.loop, setup.calls, setup.local, setup.stats),
-      burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)) {
+      burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)),
+      random_state_(draw_seed()) {
   if (!setup.profile_name.empty()) {
     vm_.profile_memory(setup.profile_name);
   }
@@ -281,11 +289,11 @@ void WorkerState::report_script_error(lua_State* lua) {
   setup_.events.on_script_error(one_line(text), traceback);
 }
 
-bool WorkerState::is_sampled(std::uint32_t rate) {
+std::uint64_t WorkerState::draw_random() {
   random_state_ ^= random_state_ << 13U;
   random_state_ ^= random_state_ >> 7U;
   random_state_ ^= random_state_ << 17U;
-  return rate != 0 && random_state_ % rate == 0;
+  return random_state_;
 }
 
 bool WorkerState::wants_sample(const request::RouteReply* reply, base::Millis deadline,
@@ -296,7 +304,7 @@ bool WorkerState::wants_sample(const request::RouteReply* reply, base::Millis de
   if (deadline.count() > 0 && reply != nullptr && reply->elapsed > deadline) {
     return true;
   }
-  return is_sampled(rate);
+  return rate != 0 && draw_random() % rate == 0;
 }
 
 void WorkerState::on_reply(const request::RouteReply& reply, const request::RouteRequest* request,

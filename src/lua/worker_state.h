@@ -292,6 +292,8 @@ class WorkerState final : private ConfigObjects {
   void report_error(lua_State* lua);
   /// Reports the error of a failed coroutine with a traceback, and leaves its stack unchanged.
   void report_script_error(lua_State* lua);
+  /// Returns a pseudo-random number, for sampling and for the seeds of native routes.
+  std::uint64_t draw_random();
   /// Returns true if mcp.log_reqsample should log this reply, for its latency, an error or the
   /// rate.
   bool wants_sample(const request::RouteReply* reply, base::Millis deadline, std::uint32_t rate,
@@ -316,7 +318,6 @@ class WorkerState final : private ConfigObjects {
   base::Result<void> run_files(const ScriptLoad& load);
   base::Result<void> run_routes(const ScriptLoad& load);
   base::Result<void> call_protected(int arguments, std::string_view what);
-  bool is_sampled(std::uint32_t rate);
   void drop_staged();
   void drop(std::vector<int>& refs);
   void empty_graveyard();
@@ -354,7 +355,7 @@ class WorkerState final : private ConfigObjects {
   ScriptSlot* current_slot_ = nullptr;
   std::vector<std::unique_ptr<ScriptSlot>> graveyard_;
   net::Task burial_;
-  std::uint64_t random_state_ = 0x9e3779b97f4a7c15U;
+  std::uint64_t random_state_;
   RedisScratch redis_scratch_;
 };
 

@@ -8,6 +8,7 @@
 --   user's file -> routes as tables (routes.lua) -> nodes, which can be copied -> native routes
 
 local native, warning_of, number_of, has_tls = ...
+local ipairs, pairs, type = ipairs, pairs, type
 
 -- The state that the parts of the library share. Each load has its own.
 local lib = {
@@ -44,18 +45,23 @@ do
         end
     end
 
+    local function numbers_first(a, b)
+        if type(a) == type(b) then
+            return a < b
+        end
+        return type(a) == "number"
+    end
+
     -- Returns the sorted keys of `map`, so that every load and every worker sees the same order.
     function lib.sorted_keys(map)
-        local keys = {}
+        local keys, count, numbers = {}, 0, 0
         for key in pairs(map) do
-            keys[#keys + 1] = key
+            count = count + 1
+            keys[count] = key
+            numbers = type(key) == "number" and numbers + 1 or numbers
         end
-        table.sort(keys, function(a, b)
-            if type(a) == type(b) then
-                return a < b
-            end
-            return type(a) == "number"
-        end)
+        -- Lua's own comparison is several times faster, but cannot order numbers and strings.
+        table.sort(keys, numbers ~= 0 and numbers ~= count and numbers_first or nil)
         return keys
     end
 

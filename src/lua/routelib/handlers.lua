@@ -231,10 +231,6 @@ do
         return value
     end
 
-    local function is_children(kind)
-        return kind == "child" or kind == "children"
-    end
-
     -- These arguments may also be texts with a unit, such as "500ms" and "64mb".
     local units = {
         wait = "seconds", ttl = "seconds", tickrate = "milliseconds", max_value = "bytes",
@@ -248,17 +244,19 @@ do
             if units[name] ~= nil and number_of ~= nil then
                 args[name] = number_of(units[name], args[name])
             end
-            args[name] = coerce(route, handler, name, args[name])
             if kind == nil then
                 lib.warn(route.where, "%s: there is no argument %s (there are %s)", route.title,
                          tostring(name), lib.list(handler.arguments))
-            elseif not is_children(kind) and not fits(kind, args[name]) then
-                lib.fail(route.where, "%s: %s must be a %s, not %s", route.title, name, kind,
-                         tostring(args[name]))
+            elseif kind ~= "child" and kind ~= "children" and not fits(kind, args[name]) then
+                args[name] = coerce(route, handler, name, args[name])
+                if not fits(kind, args[name]) then
+                    lib.fail(route.where, "%s: %s must be a %s, not %s", route.title, name, kind,
+                             tostring(args[name]))
+                end
             end
         end
         for name, kind in pairs(handler.arguments) do
-            if args[name] == nil and is_children(kind) then
+            if (kind == "child" or kind == "children") and args[name] == nil then
                 lib.fail(route.where, "%s: argument %s is missing", route.title, name)
             end
         end
@@ -290,6 +288,9 @@ do
             lib.warn(route.where, "%s: %s", route.title, warning)
         end
         fields.label = ctx:label()
+        for i, child in ipairs(fields.children) do
+            fields.children[i] = child.name or child  -- A name costs each worker less than a table.
+        end
         return { kind = route.name, fields = fields }
     end
 

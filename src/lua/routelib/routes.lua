@@ -3,7 +3,8 @@
 --
 -- A node is { kind, fields } for native.route, or { custom, args, label, cmd } for a handler of the
 -- user's. Children are leaves: { leaf = "pool", name }, { leaf = "route", node }, and for a handler of
--- the user's also { leaf = "value", value }, which it receives unchanged.
+-- the user's also { leaf = "value", value }, which it receives unchanged. Among the children in
+-- `fields`, a pool is just its name.
 do
     local Route = {}
     local Commands = {}
@@ -222,6 +223,9 @@ do
         end
     end
 
+    -- The leaves of each set, by whether they are for Redis. Routes share them, and change none.
+    local resolved_sets = { [false] = {}, [true] = {} }
+
     local function resolve_name(route, argument, name, ctx)
         if name == "internal" then
             return pool_leaf(name)
@@ -234,12 +238,15 @@ do
             lib.fail(route.where, "%s: %s: there is no pool or set %s (pools: %s; sets: %s)",
                      route.title, argument, name, lib.list(lib.pools), lib.list(lib.sets))
         end
-        local members = {}
-        for member, pool_name in pairs(set) do
-            check_protocol(route, argument, pool_name, ctx)
-            members[member] = pool_leaf(pool_name)
+        local known = resolved_sets[ctx.is_redis == true]
+        if known[set] == nil then
+            known[set] = {}
+            for member, pool_name in pairs(set) do
+                check_protocol(route, argument, pool_name, ctx)
+                known[set][member] = pool_leaf(pool_name)
+            end
         end
-        return members
+        return known[set]
     end
 
     local resolve
@@ -296,27 +303,24 @@ do
         return child
     end
 
+    local function add_children(ordered, children)
+        local keys = lib.sorted_keys(children)
+        for _, key in ipairs(keys) do
+            local child, count = children[key], #ordered.list
+            if child.leaf ~= nil then
+                ordered.list[count + 1], ordered.keys[count + 1] = child, tostring(key)
+            else
+                add_children(ordered, child)
+            end
+        end
+        return keys
+    end
+
     -- Returns the children as a list, with their `keys` beside it. Sets in lists are expanded.
     function lib.ordered_children(route, argument, children)
         local ordered = { list = {}, keys = {}, has_names = false }
-        local function add(key, child)
-            if child.leaf ~= nil then
-                ordered.list[#ordered.list + 1] = child
-                ordered.keys[#ordered.keys + 1] = tostring(key)
-                return
-            end
-            for _, inner in ipairs(lib.sorted_keys(child)) do
-                add(inner, child[inner])
-            end
-        end
-        if children.leaf ~= nil then
-            add(1, children)
-        else
-            for _, key in ipairs(lib.sorted_keys(children)) do
-                ordered.has_names = ordered.has_names or type(key) == "string"
-                add(key, children[key])
-            end
-        end
+        local keys = add_children(ordered, children.leaf ~= nil and { children } or children)
+        ordered.has_names = type(keys[#keys]) == "string"
         if #ordered.list == 0 then
             lib.fail(route.where, "%s: %s: at least one child is required", route.title, argument)
         end
@@ -457,8 +461,9 @@ do
             for _, prefix in ipairs(lib.sorted_keys(lib.check_table(where, "routes: map", spec.map))) do
                 local value = spec.map[prefix]
                 -- By default the prefix ends before a slash, so "user:" and "user/" match nothing.
-                if tostring(prefix):find("*", 1, true) or
-                    (spec.conf == nil and tostring(prefix):find("[:/]$")) then
+                local label = tostring(prefix)
+                local last = label:sub(-1)
+                if label:find("*", 1, true) or (spec.conf == nil and (last == ":" or last == "/")) then
                     lib.warn(where, "routes: map: %s is a prefix and not a pattern, and excludes " ..
                              "its delimiter; for keys such as user:1, write user and " ..
                              "conf = { mode = \"prefix\", stop = \":\" }", prefix)
@@ -470,7 +475,7 @@ do
                     }
                 else
                     made.map[prefix] = {
-                        node = configure_entry(where, "routes: map", tostring(prefix),
+                        node = configure_entry(where, "routes: map", label,
                                                all_commands(is_redis), value, is_redis),
                     }
                 end
@@ -513,7 +518,9 @@ do
     local build
 
     local function build_leaf(leaf)
-        if leaf.leaf == "pool" then
+        if type(leaf) == "string" then
+            return pool_object(leaf)
+        elseif leaf.leaf == "pool" then
             return pool_object(leaf.name)
         elseif leaf.leaf == "value" then
             return leaf.value
