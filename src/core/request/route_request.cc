@@ -307,7 +307,7 @@ std::string_view RouteRequest::flags_text() const {
 
 bool RouteRequest::is_consistent() const {
   if (!memcache::has_value(request_.command)) {
-    return !has_value();
+    return !has_value() && !request_.line.empty();
   }
   const std::string_view value = value_with_end();
   return value.size() == request_.value_bytes + base::kLineEnd.size() &&

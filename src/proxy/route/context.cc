@@ -1,5 +1,7 @@
 #include "proxy/route/context.h"
 
+#include <tuple>
+
 #include "core/base/check.h"
 #include "core/base/prefetch.h"
 #include "core/protocol/redis_commands/command_table.h"
@@ -93,9 +95,10 @@ void Context::send(std::uint32_t index) {
     return;
   }
   if (!handle.request->is_consistent()) {
-    // The value's length differs from the one in the line, so a server would misread the stream.
+    // The request is empty, or its value's length differs from the one in its line, so a server
+    // would misread the stream.
     handle.reply.fail(kNotSendable);
-    complete(index);
+    arrive(index);
     return;
   }
   Call& call = make_call(index);
@@ -121,10 +124,10 @@ void Context::send_other(std::uint32_t index) {
   handle.is_redis = handle.request->is_redis();
   if (!handle.is_redis) {
     handle.reply.fail(kNotSendable);
-    complete(index);
+    arrive(index);
   } else if (handle.protocols == Protocols::Memcache) {
     handle.reply.refuse(kNoRedisLine, kNotSendable);
-    complete(index);
+    arrive(index);
   } else {
     Call& call = make_call(index);
     handle.request->redis()->set_session(session_);
@@ -148,7 +151,7 @@ Flow Context::on_reply(Call& call, const ReplyPart& part) {
   handle.reply.answerer = call.answerer;
   const std::uint32_t index = call.owner_index;
   calls_.release(call);
-  complete(index);
+  arrive(index);
   return Flow::Continue;
 }
 
@@ -157,56 +160,109 @@ void Context::prefetch(const Call& call) const {
   host_.prefetch();
 }
 
+void Context::arrive(std::uint32_t index) {
+  Handle& handle = at(index);
+  handle.reply.elapsed = std::chrono::duration_cast<base::Micros>(loop_.now() - handle.sent_at);
+  if (is_sending_) {
+    handle.reply.keep();
+    handle.state = State::Arrived;
+    if (wait_.kind != Wait::Kind::Alone || index != wait_.handle) {
+      (arrived_++ == 0 ? first_arrived_ : at(last_arrived_).next_arrived) = index;
+      last_arrived_ = index;
+    }
+    return;
+  }
+  const std::uint64_t serial = serial_;
+  complete(index);
+  if (has_ended_) {
+    if (inflight_ == 0) {
+      host_.on_settled();
+    }
+  } else if (judge(index) || (wait_.kind == Wait::Kind::Count && inflight_ == 0)) {
+    finish_wait(false);
+  }
+  // The reply's bytes end with this call, so they are copied unless the request has ended too.
+  if (serial_ == serial) {
+    handle.reply.keep();
+  }
+}
+
 void Context::complete(std::uint32_t index) {
   Handle& handle = at(index);
   handle.state = State::Complete;
-  handle.reply.elapsed = std::chrono::duration_cast<base::Micros>(loop_.now() - handle.sent_at);
   --inflight_;
   Verdict verdict;
   if (handle.reply.origin() != call::ReplyOrigin::Script) {
     verdict = host_.on_arrival(index, handle.reply.natural_class());
   }
   handle.result_class = verdict.result_class;
-  const std::uint64_t serial = serial_;
-  if (has_ended_) {
-    if (inflight_ == 0) {
-      host_.on_settled();
-    }
-    return;
-  }
-  if (wait_.kind == Wait::Kind::None || is_sending_) {
-    wait_.is_resumed = wait_.is_resumed || verdict.resumes;
-  } else if (judge(handle, verdict.resumes)) {
-    finish_wait(false);
-  }
-  if (serial_ == serial) {
-    handle.reply.keep();
+  handle.resumes = verdict.resumes;
+}
+
+std::uint32_t Context::complete_next() {
+  const std::uint32_t index = first_arrived_;
+  first_arrived_ = at(index).next_arrived;
+  --arrived_;
+  complete(index);
+  return index;
+}
+
+void Context::complete_arrived() {
+  while (arrived_ != 0) {
+    complete_next();
   }
 }
 
-bool Context::judge(Handle& handle, bool resumes) {
-  if (wait_.kind == Wait::Kind::Count && !handle.is_waited &&
-      counts(wait_.mode, handle.result_class)) {
+bool Context::is_error(const Handle& handle) {
+  return handle.result_class == request::ResultClass::Any &&
+         handle.reply.origin() != call::ReplyOrigin::Script;
+}
+
+bool Context::judge(std::uint32_t index) {
+  Handle& handle = at(index);
+  bool is_satisfied = false;
+  if (wait_.kind == Wait::Kind::Handle) {
+    is_satisfied = handle.is_waited = index == wait_.handle;
+  } else if (wait_.kind != Wait::Kind::Count) {
+    return wait_.kind == Wait::Kind::Alone && index == wait_.handle;
+  } else if (counts(wait_.mode, handle.result_class)) {
     handle.is_waited = true;
-    ++wait_.done;
-    resumes = resumes || (wait_.mode == WaitMode::FastGood &&
-                          handle.result_class == request::ResultClass::Good);
+    is_satisfied =
+        ++wait_.done >= wait_.count ||
+        (wait_.mode == WaitMode::FastGood && handle.result_class == request::ResultClass::Good);
   }
-  wait_.is_resumed = wait_.is_resumed || resumes;
-  return is_wait_over();
+  if (!is_satisfied && inflight_ != 0 && is_error(handle)) {
+    handle.is_waited = true;  // As in memcached's proxy, only one wait passes over an error.
+  }
+  if (is_satisfied || handle.resumes) {
+    wait_.handle = index;
+  }
+  return is_satisfied || handle.resumes;
 }
 
-bool Context::is_wait_over() const {
-  switch (wait_.kind) {
-    case Wait::Kind::None:
-    case Wait::Kind::Sleep:
-      return false;
-    case Wait::Kind::Handle:
-      return at(wait_.handle).state != State::Active;
-    case Wait::Kind::Count:
-      return wait_.is_resumed || wait_.done >= wait_.count || inflight_ == 0;
+/// Judges the replies that came before this wait, and then those that came while it was sending.
+/// Returns true as soon as one ends the wait.
+bool Context::judge_present() {
+  for (std::uint32_t i = 0; used_ != inflight_ && i < handle_count_; ++i) {
+    if (at(i).state == State::Complete && !at(i).is_waited && judge(i)) {
+      return true;
+    }
   }
-  return true;
+  while (arrived_ != 0) {
+    if (judge(complete_next())) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool Context::block_unless(bool is_over, std::optional<base::Micros> timeout) {
+  if (is_over) {
+    wait_.kind = Wait::Kind::None;
+  } else if (timeout) {
+    loop_.timers().arm(timer_, loop_.now() + *timeout);
+  }
+  return is_over;
 }
 
 bool Context::wait_for(std::uint32_t handle, std::optional<base::Micros> timeout) {
@@ -214,54 +270,53 @@ bool Context::wait_for(std::uint32_t handle, std::optional<base::Micros> timeout
   wait_ = Wait{.kind = Wait::Kind::Handle, .handle = handle};
   wait_.is_for_all = !timeout && queued_ == 1 && at(handle).state == State::Queued;
   send_queued();
-  at(handle).is_waited = true;
-  if (is_wait_over()) {
-    wait_.kind = Wait::Kind::None;
-    return true;
-  }
-  arm(timeout);
-  return false;
+  const bool is_past = at(handle).is_waited || at(handle).state == State::Idle;
+  return block_unless(is_past || judge_present(), timeout);
 }
 
 bool Context::wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout) {
   KVF_CHECK(wait_.kind == Wait::Kind::None);
-  wait_ = Wait{.kind = Wait::Kind::Count, .mode = mode, .count = count};
+  // A wait for no reply is a sleep until the next event-loop iteration.
+  wait_ = Wait{
+      .kind = count == 0 ? Wait::Kind::Sleep : Wait::Kind::Count, .mode = mode, .count = count};
   wait_.is_for_all = !timeout && count >= used_ && mode != WaitMode::FastGood;
-  send_queued();
   if (count == 0) {
+    // As in memcached's proxy, it ends after what has arrived, and before what it sends.
     loop_.defer(next_turn_);
+    std::uint32_t earlier = arrived_;
+    for (send_queued(); earlier != 0; --earlier) {
+      complete_next();
+    }
     return false;
   }
-  // Replies that arrived before this wait, or during send_queued(), count as if they arrived now.
-  bool is_any = inflight_ != 0;
-  for (std::uint32_t i = 0; i < handle_count_; ++i) {
-    Handle& handle = at(i);
-    if (handle.state == State::Complete && !handle.is_waited) {
-      is_any = true;
-      judge(handle, false);
-      if (wait_.is_resumed || wait_.done >= wait_.count) {
-        break;
-      }
-    }
+  send_queued();
+  // With a timeout and no reply to count, the wait lasts until the timeout.
+  bool is_sleep = timeout && inflight_ == 0;
+  for (std::uint32_t i = 0; is_sleep && i < handle_count_; ++i) {
+    is_sleep = at(i).state != State::Complete || at(i).is_waited;
   }
-  if (is_wait_over() && !(timeout && !is_any)) {
-    wait_.kind = Wait::Kind::None;
-    return true;
-  }
-  arm(timeout);
-  return false;
+  return block_unless(judge_present() || (inflight_ == 0 && !is_sleep), timeout);
 }
 
-void Context::sleep(base::Micros duration) {
+bool Context::sleep(base::Micros duration) {
   KVF_CHECK(wait_.kind == Wait::Kind::None);
   wait_ = Wait{.kind = Wait::Kind::Sleep};
-  arm(duration);
+  complete_arrived();
+  return block_unless(false, duration);
 }
 
-void Context::arm(std::optional<base::Micros> timeout) {
-  if (timeout) {
-    loop_.timers().arm(timer_, loop_.now() + *timeout);
+bool Context::wait_alone(std::uint32_t handle, request::RouteRequest& request) {
+  KVF_CHECK(wait_.kind == Wait::Kind::None && at(handle).state == State::Idle);
+  wait_ = Wait{.kind = Wait::Kind::Alone, .is_for_all = true, .handle = handle};
+  at(handle).request = &request;
+  ++used_;
+  is_sending_ = true;
+  send(handle);
+  is_sending_ = false;
+  if (at(handle).state == State::Arrived) {
+    complete(handle);  // It is in no queue, because it overtakes the replies there.
   }
+  return block_unless(is_complete(handle), std::nullopt);
 }
 
 void Context::finish_wait(bool has_timed_out) {
@@ -292,7 +347,7 @@ bool Context::may_have_run() const {
 }
 
 bool Context::may_have_run(const Handle& handle) {
-  if (handle.state != State::Complete) {
+  if (handle.state < State::Arrived) {
     return handle.state == State::Active;
   }
   const call::Failure failure = handle.reply.failure();
@@ -304,6 +359,7 @@ void Context::make_idle(Handle& handle) {
   handle.state = State::Idle;
   handle.request = nullptr;
   handle.is_waited = false;
+  handle.resumes = false;
   handle.is_redis = false;
   handle.result_class = request::ResultClass::None;
   handle.reply.reset();
@@ -336,10 +392,12 @@ std::optional<std::uint32_t> Context::best_of(std::span<const std::uint32_t> han
 }
 
 std::optional<std::uint32_t> Context::worst_of(std::span<const std::uint32_t> handles) const {
+  const auto rank = [this](std::uint32_t index) {
+    return std::tuple(class_of(index), is_error(at(index)), at(index).resumes);
+  };
   std::optional<std::uint32_t> worst;
   for (const std::uint32_t index : handles) {
-    const request::ResultClass found = class_of(index);
-    if (found != request::ResultClass::None && (!worst || found >= class_of(*worst))) {
+    if (class_of(index) != request::ResultClass::None && (!worst || rank(index) >= rank(*worst))) {
       worst = index;
     }
   }
@@ -349,15 +407,7 @@ std::optional<std::uint32_t> Context::worst_of(std::span<const std::uint32_t> ha
 bool Context::end() {
   KVF_CHECK(wait_.kind == Wait::Kind::None);
   has_ended_ = true;
-  if (queued_ != 0) {
-    for (std::uint32_t i = 0; queued_ != 0; ++i) {
-      if (at(i).state == State::Queued) {
-        at(i).state = State::Idle;
-        --queued_;
-        --used_;
-      }
-    }
-  }
+  complete_arrived();
   return inflight_ == 0;
 }
 
@@ -368,7 +418,7 @@ void Context::reset() {
       make_idle(at(i));
     }
   }
-  wait_ = Wait{};
+  queued_ = 0;
   ++serial_;
 }
 

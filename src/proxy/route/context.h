@@ -2,10 +2,15 @@
 // the condition that it waits for. Each child has a handle with these states:
 //
 //   Idle --enqueue()--> Queued --any wait--> Active --last reply part--> Complete
+//                                               \--> Arrived --reported--/
 //
 // A route enqueues requests on handles, waits, inspects the replies and calls end(). Sub-requests
-// that are still in flight continue, and their replies are dropped. The context can be reused only
-// after the last one has arrived (on_settled).
+// that are still in flight continue. The context can be reused only after the last one has been
+// answered (on_settled).
+//
+// A reply that comes while a wait is still sending, as the embedded store's do, is only Arrived.
+// The wait reports such replies afterwards, in their order of arrival, until it is satisfied.
+// The host therefore cannot change a request that is being sent, and sees one reply at a time.
 //
 // Source:    docs/lua.md, "Waiting".
 // Lifetime:  The children and the host must outlive it. Replies are valid until reset().
@@ -41,7 +46,7 @@ enum class WaitMode : std::uint8_t { Any = 1, Ok = 2, Good = 3, FastGood = 4 };
 /// The host's classification of a reply.
 struct Verdict {
   request::ResultClass result_class = request::ResultClass::Any;
-  bool resumes = false;  // Ends the wait, whatever its condition.
+  bool resumes = false;  // The reply ends each wait, until one of them has counted it.
 };
 
 /// The route or script that uses a context.
@@ -51,8 +56,8 @@ class ContextHost {
   virtual Verdict on_arrival(std::uint32_t handle, request::ResultClass natural) = 0;
   /// Reports that the wait is satisfied or has timed out. No wait function calls this itself.
   virtual void on_wait_over(bool has_timed_out) = 0;
-  /// Reports that the request has ended and its last sub-request is answered. The host may reset or
-  /// destroy the context here.
+  /// Reports that the request has ended and its last sub-request is answered. The host may reset
+  /// the context here, but must not destroy it.
   virtual void on_settled() = 0;
   /// Announces that a reply is about to arrive; see call::ReplySink.
   virtual void prefetch() const {}
@@ -82,13 +87,17 @@ class Context final : public call::ReplySink {
   // Each wait sends the queued requests in the order of their handles. If it returns true, it is
   // already over, and on_wait_over() will not be called.
 
-  /// Waits for the reply on `handle`. It does not wait for a handle that was never sent.
+  /// Waits for the reply on `handle`, or for another one whose Verdict resumes. ended_by() then
+  /// returns which it was. It does not wait for a handle that was never sent.
   bool wait_for(std::uint32_t handle, std::optional<base::Micros> timeout);
   /// Waits until `count` replies that match `mode` have arrived, or no more can. done() then
   /// returns how many matched.
   bool wait_until(std::uint32_t count, WaitMode mode, std::optional<base::Micros> timeout);
-  /// Starts a wait that ends after `duration`.
-  void sleep(base::Micros duration);
+  /// Starts a wait that ends after `duration`. It sends nothing.
+  bool sleep(base::Micros duration);
+  /// Sends `request` on the idle `handle`, and waits for its reply. It leaves the other handles
+  /// queued, and counts none of their replies.
+  bool wait_alone(std::uint32_t handle, request::RouteRequest& request);
 
   /// Abandons the wait. Sub-requests in flight continue.
   void cancel_wait();
@@ -97,18 +106,23 @@ class Context final : public call::ReplySink {
 
   bool is_waiting() const { return wait_.kind != Wait::Kind::None; }
   std::uint32_t done() const { return wait_.done; }
+  std::uint32_t ended_by() const { return wait_.handle; }
 
   std::uint32_t handle_count() const { return handle_count_; }
   bool is_used(std::uint32_t handle) const { return at(handle).state != State::Idle; }
   bool is_complete(std::uint32_t handle) const { return at(handle).state == State::Complete; }
+  bool is_in_flight(std::uint32_t handle) const {
+    return at(handle).state == State::Active || at(handle).state == State::Arrived;
+  }
   /// Returns ResultClass::None until the handle is complete.
   request::ResultClass class_of(std::uint32_t handle) const { return at(handle).result_class; }
   request::RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
   /// Returns the request that was enqueued on `handle`, or null.
-  request::RouteRequest* request_of(std::uint32_t handle) { return at(handle).request; }
+  const request::RouteRequest* request_of(std::uint32_t handle) const { return at(handle).request; }
   /// Returns the first Good handle, else the last Ok one, else the last complete one, if any.
   std::optional<std::uint32_t> best_of(std::span<const std::uint32_t> handles) const;
-  /// Returns the handle with the worst class, and the last one among equals.
+  /// Returns the handle with the worst class, and the last one among equals. Within a class, an
+  /// error is worse than a script's text, and a reply that resumes is worse than one that does not.
   std::optional<std::uint32_t> worst_of(std::span<const std::uint32_t> handles) const;
 
   /// Returns the failure to report for the whole request when its answer has `cause`, which may be
@@ -135,24 +149,25 @@ class Context final : public call::ReplySink {
   void prefetch(const call::Call& call) const override;
 
  private:
-  enum class State : std::uint8_t { Idle, Queued, Active, Complete };
+  enum class State : std::uint8_t { Idle, Queued, Active, Arrived, Complete };
   struct Handle {
     call::Target* target = nullptr;
     request::RouteRequest* request = nullptr;
     base::SteadyTime sent_at{};
     Protocols protocols = Protocols::Memcache;  // Those that the target serves.
     State state = State::Idle;
-    bool is_waited = false;  // A wait has already examined its reply.
+    bool is_waited = false;  // A wait has counted its reply, so later waits ignore it.
+    bool resumes = false;    // See Verdict.
     bool is_redis = false;   // Its request and its reply are in RESP.
     request::ResultClass result_class = request::ResultClass::None;
+    std::uint32_t next_arrived = 0;  // The Arrived handles form a queue.
     request::RouteReply reply;
   };
   struct Wait {
-    enum class Kind : std::uint8_t { None, Handle, Count, Sleep };
+    enum class Kind : std::uint8_t { None, Handle, Count, Sleep, Alone };
     Kind kind = Kind::None;
     WaitMode mode = WaitMode::Any;
     bool is_for_all = false;  // It lasts until all its sub-requests are answered.
-    bool is_resumed = false;  // A Verdict has ended it.
     std::uint32_t handle = 0;
     std::uint32_t count = 0;
     std::uint32_t done = 0;
@@ -171,11 +186,16 @@ class Context final : public call::ReplySink {
   void send(std::uint32_t index);
   void send_other(std::uint32_t index);
   call::Call& make_call(std::uint32_t index);
+  void arrive(std::uint32_t index);
   void complete(std::uint32_t index);
-  /// Counts the reply of `handle`, and returns true if that ends the wait.
-  bool judge(Handle& handle, bool resumes);
-  bool is_wait_over() const;
-  void arm(std::optional<base::Micros> timeout);
+  /// Completes the oldest Arrived handle, and returns it.
+  std::uint32_t complete_next();
+  void complete_arrived();
+  /// Counts the complete reply on handle `index`, and returns true if it ends the wait.
+  bool judge(std::uint32_t index);
+  bool judge_present();
+  bool block_unless(bool is_over, std::optional<base::Micros> timeout);
+  static bool is_error(const Handle& handle);
   void finish_wait(bool has_timed_out);
   void on_timer();
   void on_next_turn();
@@ -194,8 +214,11 @@ class Context final : public call::ReplySink {
   std::uint32_t handle_count_;
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;
-  std::uint32_t inflight_ = 0;
-  bool is_sending_ = false;  // The wait that is sending examines replies that arrive meanwhile.
+  std::uint32_t inflight_ = 0;  // Handles that are Active or Arrived.
+  std::uint32_t arrived_ = 0;
+  std::uint32_t first_arrived_ = 0;
+  std::uint32_t last_arrived_ = 0;
+  bool is_sending_ = false;
   bool has_ended_ = false;
   bool reopened_may_have_run_ = false;  // A sub-request that reopen() has dropped may have run.
   net::Timer timer_;

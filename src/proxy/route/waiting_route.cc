@@ -38,6 +38,9 @@ void RouteRun::begin(Call& call, const request::RedisAsk& ask) {
 
 void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSession& session) {
   call_ = &call;
+  if (call.shared_request != nullptr) {
+    request_.keep();  // A script among the children could edit the request that this one borrows.
+  }
   context_.begin(call, session);
   route_.host().hold();
   keep(value_bytes_, call.held_bytes == 0 ? value_bytes : 0);  // Or an earlier route counts it.
@@ -71,7 +74,9 @@ void RouteRun::enqueue_all() {
 
 Verdict RouteRun::on_arrival(std::uint32_t handle, request::ResultClass natural) {
   request::RouteReply& reply = context_.reply(handle);
-  if (reply.answerer != nullptr && reply.answerer->logging.is_on) [[unlikely]] {
+  // A child that is a route has logged its reply itself.
+  if (reply.answerer != nullptr && reply.answerer->logging.is_on &&
+      !route_.children()[handle].is_route) [[unlikely]] {
     route_.host().on_logged_reply(reply, *context_.request_of(handle), context_.client_fd());
   }
   if (call_ == nullptr) {
@@ -94,6 +99,7 @@ void RouteRun::answer_with(std::uint32_t child) {
 }
 
 void RouteRun::answer_like(const request::RouteReply& reply) {
+  call_->answerer = reply.answerer;
   if (reply.origin() == ReplyOrigin::Script) {
     answer(reply.bytes(), ReplyCode::Other, ReplyOrigin::Script);
   } else if (reply.is_empty() || (!reply.is_ok() && reply.type() != request::AnswerType::Error)) {

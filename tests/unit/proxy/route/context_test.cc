@@ -193,6 +193,89 @@ TEST_F(ContextTest, TheRouteMayJudgeOtherwiseAndResume) {
   finish();
 }
 
+TEST_F(ContextTest, ALaterWaitCountsAReplyWhoseOwnWaitHasTimedOut) {
+  begin();
+  enqueue({0});
+  ASSERT_FALSE(context_.wait_for(0, Micros(1000)));
+  ASSERT_TRUE(rig_.run_until([&] { return resumed_ == 1; }));
+  enqueue({1});
+  ASSERT_FALSE(context_.wait_until(1, WaitMode::Good, std::nullopt));
+  a_.answer("HD\r\n");
+  EXPECT_EQ(resumed_, 2);
+  EXPECT_EQ(context_.done(), 1U);
+  b_.answer("HD\r\n");
+  finish();
+}
+
+TEST_F(ContextTest, AReplyThatResumesEndsAWaitForAnotherHandle) {
+  verdict_ = Verdict{.result_class = request::ResultClass::Good, .resumes = true};
+  begin();
+  enqueue({0, 1});
+  ASSERT_FALSE(context_.wait_for(0, std::nullopt));
+  b_.answer("HD\r\n");
+  EXPECT_EQ(resumed_, 1);
+  EXPECT_EQ(context_.ended_by(), 1U);
+  a_.answer("HD\r\n");
+  finish();
+}
+
+TEST_F(ContextTest, AReplyThatResumesIsRememberedUntilAWaitCountsIt) {
+  verdict_ = Verdict{.result_class = request::ResultClass::Good, .resumes = true};
+  begin();
+  enqueue({0, 1, 2});
+  ASSERT_FALSE(context_.wait_until(0, WaitMode::Any, std::nullopt));
+  b_.answer("HD\r\n");
+  ASSERT_TRUE(rig_.run_until([&] { return resumed_ == 1; }));
+  EXPECT_TRUE(context_.wait_until(3, WaitMode::Any, std::nullopt));
+  EXPECT_EQ(context_.done(), 1U);
+  EXPECT_FALSE(context_.wait_until(2, WaitMode::Any, std::nullopt));
+  a_.answer("HD\r\n");
+  c_.answer("HD\r\n");
+  finish();
+}
+
+TEST_F(ContextTest, OnlyOneWaitPassesOverAnError) {
+  begin();
+  enqueue({0, 1, 2});
+  ASSERT_FALSE(context_.wait_until(1, WaitMode::Good, std::nullopt));
+  a_.fail();
+  b_.answer("HD\r\n");
+  EXPECT_FALSE(context_.wait_until(1, WaitMode::Any, std::nullopt));
+  c_.answer("HD\r\n");
+  finish();
+}
+
+TEST_F(ContextTest, ReportsImmediateRepliesOnlyUntilTheWaitIsOver) {
+  a_.answer_at_once = b_.answer_at_once = c_.answer_at_once = "HD\r\n";
+  begin();
+  enqueue({0, 1, 2});
+  EXPECT_TRUE(context_.wait_until(1, WaitMode::Any, std::nullopt));
+  EXPECT_EQ(c_.received.size(), 1U);
+  EXPECT_EQ(arrivals_, (std::vector<std::uint32_t>{0}));
+  EXPECT_TRUE(context_.wait_for(1, std::nullopt));
+  EXPECT_EQ(context_.reply(1).bytes(), "HD\r\n");
+  EXPECT_TRUE(context_.end());
+  EXPECT_EQ(arrivals_, (std::vector<std::uint32_t>{0, 1, 2}));
+}
+
+TEST_F(ContextTest, AWaitAloneLeavesOtherHandlesQueued) {
+  begin();
+  enqueue({0});
+  ASSERT_FALSE(context_.wait_alone(2, request_));
+  EXPECT_TRUE(a_.received.empty());
+  c_.answer("HD\r\n");
+  EXPECT_EQ(resumed_, 1);
+  finish();
+}
+
+TEST_F(ContextTest, AnEmptyRequestIsNeverSent) {
+  context_.begin(client_);
+  enqueue({0});
+  EXPECT_TRUE(context_.wait_for(0, std::nullopt));
+  EXPECT_TRUE(a_.received.empty());
+  finish();
+}
+
 TEST_F(ContextTest, SettlesWithTheLastAnswerAfterTheEnd) {
   begin();
   enqueue({0, 1});
