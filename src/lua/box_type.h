@@ -26,39 +26,22 @@ inline void define_box_type(lua_State* lua, const BoxType& type, const luaL_Reg*
   lua_rawsetp(lua, LUA_REGISTRYINDEX, &type);
 }
 
-/// Adds more methods to `type`.
-inline void add_methods(lua_State* lua, const BoxType& type, const luaL_Reg* methods) {
-  luaL_getmetatable(lua, type.registry_name);
-  lua_getfield(lua, -1, "__index");
-  luaL_setfuncs(lua, methods, 0);
-  lua_pop(lua, 2);
-}
-
 /// Gives the userdata at the top of the stack the type `type`. It never raises.
 inline void set_box_type(lua_State* lua, const BoxType& type) {
   lua_rawgetp(lua, LUA_REGISTRYINDEX, &type);
   lua_setmetatable(lua, -2);
 }
 
-/// Returns the userdata at `index` if it has `type` or `other_type`, and otherwise null. It never
-/// raises.
-inline void* box_at(lua_State* lua, int index, const BoxType& type, const BoxType& other_type) {
+/// Returns the userdata at `index` if it has `type`, and otherwise null. It never raises.
+inline void* box_at(lua_State* lua, int index, const BoxType& type) {
   void* const box = lua_touserdata(lua, index);
   if (box == nullptr || lua_getmetatable(lua, index) == 0) {
     return nullptr;
   }
   lua_rawgetp(lua, LUA_REGISTRYINDEX, &type);
-  bool is_one = lua_rawequal(lua, -1, -2) != 0;
-  if (!is_one && &other_type != &type) {
-    lua_pop(lua, 1);
-    lua_rawgetp(lua, LUA_REGISTRYINDEX, &other_type);
-    is_one = lua_rawequal(lua, -1, -2) != 0;
-  }
+  const bool is_one = lua_rawequal(lua, -1, -2) != 0;
   lua_pop(lua, 2);
   return is_one ? box : nullptr;
-}
-inline void* box_at(lua_State* lua, int index, const BoxType& type) {
-  return box_at(lua, index, type, type);
 }
 
 /// Raises Lua's own error for an argument of another type.

@@ -1,14 +1,15 @@
-// A box is a userdata that points to a request or a reply, or owns one.
+// Scripts reach a request or a reply through a ticket (tickets.h) or a box, and the functions here
+// accept both. A box is a userdata that owns its request or reply, which therefore lives for as
+// long as any Lua value refers to it. README.md has the rule of ownership.
 //
-// Scripts see the client's request and its replies as tickets (tickets.h), and the functions here
-// accept both forms. Boxes hold what scripts create. A box from rctx has its pointer cleared when
-// its slot is destroyed, and any other box owns its object.
-//
-// A ticket is a light userdata that is valid for one request. A slot runs one request at a time
-// through a script's route function, and rctx is the script's object for that slot.
+// Most boxes hold no memory outside Lua, and need no finalizer, which would keep them for a second
+// collection. A box gets a finalizer before its first edit, and the collector learns its size after
+// each one. Only edit_request() and edit_reply() give write access, so no binding can forget that.
 //
 // Threads: the worker that owns the Lua state.
 #pragma once
+
+#include <cstddef>
 
 #include "core/request/route_reply.h"
 #include "core/request/route_request.h"
@@ -19,32 +20,69 @@ namespace kvferry::lua {
 inline constexpr const char* kRequestType = "mcp.request";
 inline constexpr const char* kReplyType = "mcp.response";
 
-struct RequestBox {
-  request::RouteRequest* request = nullptr;  // Null after its client request has ended.
-  bool is_owned = false;                     // From mcp.request(); stored after the box.
-};
-struct ReplyBox {
-  request::RouteReply* reply = nullptr;
-  bool is_owned = false;  // The reply is stored after the box.
-};
+template <typename Object>
+struct Box {
+  Object object;
+  std::size_t counted_bytes = object.buffer_bytes();  // The heap counts each change of this.
+  bool has_finalizer = false;
 
-/// Pushes a box that points to `request`. The caller must clear it before `request` is destroyed.
-RequestBox* push_request(lua_State* lua, request::RouteRequest& request);
-ReplyBox* push_reply(lua_State* lua, request::RouteReply& reply);
-/// Pushes a box that owns a new reply, which lives as long as scripts refer to it.
-request::RouteReply& push_owned_reply(lua_State* lua);
-/// Does the same for a new, empty request.
-request::RouteRequest& push_owned_request(lua_State* lua);
-/// Returns argument `index`. Raises unless it is a request that a script has created.
-request::RouteRequest& check_own_request(lua_State* lua, int index);
+  /// Returns the bytes that push_box() has reserved behind the box.
+  char* extra() { return reinterpret_cast<char*>(this + 1); }
+  /// Reports the object's size to the heap of `lua`. It neither allocates nor raises.
+  void count(lua_State* lua) {
+    if (object.buffer_bytes() != counted_bytes) [[unlikely]] {
+      recount(lua);
+    }
+  }
+  void recount(lua_State* lua);
+};
+using RequestBox = Box<request::RouteRequest>;
+using ReplyBox = Box<request::RouteReply>;
+
+/// Pushes a box with an empty object. Without add_finalizer(), the object may only borrow bytes
+/// from the `extra_bytes` behind it.
+template <typename Object>
+Box<Object>& push_box(lua_State* lua, std::size_t extra_bytes = 0);
+/// Makes the collector empty the box at `index` when it becomes unreachable.
+template <typename Object>
+void add_finalizer(lua_State* lua, int index, Box<Object>& box);
+
+/// Gives access to a request or reply in order to change it. It has no destructor, because Lua may
+/// raise during an edit, so the binding must end with done().
+template <typename Object>
+struct Edit {
+  Object& object;
+  Box<Object>* box;  // Null for a ticket.
+
+  /// Counts the object's new size. Returns `results`, for the binding to return.
+  int done(lua_State* lua, int results) const;
+};
+/// Return argument `index`. They raise unless it is a live request or reply.
+Edit<request::RouteRequest> edit_request(lua_State* lua, int index);
+Edit<request::RouteReply> edit_reply(lua_State* lua, int index);
+const request::RouteRequest& check_request(lua_State* lua, int index);
+const request::RouteReply& check_reply(lua_State* lua, int index);
+/// Return null instead of raising.
+const request::RouteRequest* request_at(lua_State* lua, int index);
+const request::RouteReply* reply_at(lua_State* lua, int index);
+/// Acts like edit_request(), but also raises for a client's request.
+Edit<request::RouteRequest> edit_own_request(lua_State* lua, int index);
+/// Acts like check_request(), for a request that is about to be sent.
+request::RouteRequest& check_request_to_send(lua_State* lua, int index);
+
+/// Makes a method of a function that edits the request in argument 1.
+template <int (*Function)(lua_State*, request::RouteRequest&)>
+int editing(lua_State* lua) {
+  const auto edit = edit_request(lua, 1);
+  return edit.done(lua, Function(lua, edit.object));
+}
+
+/// Pushes a box with an empty request, and returns it for filling.
+Edit<request::RouteRequest> push_empty_request(lua_State* lua);
+/// Pushes a box that takes the content of `reply`, which must be reset afterwards.
+void push_moved_reply(lua_State* lua, request::RouteReply& reply);
 /// Pushes the request's memcached line, or a one-line description of a Redis command.
 void push_request_line(lua_State* lua, const request::RouteRequest& request);
-/// Return argument `index`. They raise unless it is a live request or reply.
-request::RouteRequest& check_request(lua_State* lua, int index);
-request::RouteReply& check_reply(lua_State* lua, int index);
-/// Return null instead of raising.
-request::RouteRequest* request_at(lua_State* lua, int index);
-request::RouteReply* reply_at(lua_State* lua, int index);
 
 /// Returns true if scripts may use `byte` as a meta flag.
 inline bool is_flag_letter(char byte) {
@@ -53,6 +91,9 @@ inline bool is_flag_letter(char byte) {
 /// Returns argument `index`. Raises unless it is one such byte.
 char check_flag_letter(lua_State* lua, int index);
 
+/// Defines the type of the boxes that hold an Object.
+template <typename Object>
+void define_box(lua_State* lua, const luaL_Reg* methods, const luaL_Reg* metamethods);
 /// Adds the types and mcp.request to the table at the top of the stack.
 void define_request(lua_State* lua);
 void define_reply(lua_State* lua);

@@ -40,7 +40,7 @@ int has_backend_tls(lua_State* lua) {
 ConfigState::ConfigState(Setup setup)
     : setup_(std::move(setup)), vm_(setup_.limits, this), globals_(vm_.main()) {
   if (!setup_.profile_name.empty()) {
-    vm_.profile_memory(setup_.profile_name);
+    vm_.heap().profile(setup_.profile_name);
   }
   lua_State* lua = vm_.main();
   lua_newtable(lua);
@@ -56,13 +56,27 @@ base::Result<LoadedScripts> ConfigState::load(base::SteadyTime now) {
   settings_before_ = settings_;
   now_ = now;
   is_loading_ = true;
+  bytes_before_load_ = vm_.heap().used_bytes();
+  apply_memory_limit();
   base::Result<LoadedScripts> loaded = run(now);
   is_loading_ = false;
   lua_settop(vm_.main(), 0);
   if (!loaded) {
     revert();
   }
+  apply_memory_limit();
   return loaded;
+}
+
+void ConfigState::apply_memory_limit() {
+  // A script can raise the limit of this state. A lower one is meant for the workers' requests.
+  VmLimits limits = setup_.limits;
+  limits.vm_bytes_max = std::max(limits.vm_bytes_max, settings_.vm_limits.vm_bytes_max);
+  if (is_loading_) {
+    vm_.set_load_limit(limits.vm_bytes_max, bytes_before_load_);
+  } else {
+    vm_.set_limits(limits);
+  }
 }
 
 base::Result<LoadedScripts> ConfigState::run(base::SteadyTime /*now*/) {

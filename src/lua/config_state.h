@@ -56,7 +56,7 @@ struct LoadedScripts {
   ConfigValue value;
   std::uint32_t active_request_limit = 0;  // For the whole process; 0: none.
   std::uint64_t buffer_memory_limit_bytes = 0;
-  double gc_ratio = 2.0;
+  double gc_ratio = kGcRatio;
   VmLimits vm_limits;             // For the workers' states.
   std::size_t user_counters = 0;  // Highest index plus one; 0: none.
   std::map<std::size_t, std::string> user_counter_names;
@@ -87,7 +87,7 @@ class ConfigState {
 
   /// Returns the allocation counts since the last call as a line, or an empty text if there are
   /// none.
-  std::string take_profile_line() { return vm_.take_profile_line(); }
+  std::string take_profile_line() { return vm_.heap().take_profile_line(); }
 
   struct CronRuns {
     std::uint64_t runs = 0;
@@ -107,7 +107,7 @@ class ConfigState {
     bool uses_iothread = false;
     bool uses_tls = false;
     net::TlsContextPtr tls;  // Null: mcp.init_tls() was not called.
-    double gc_ratio = 2.0;
+    double gc_ratio = kGcRatio;
     VmLimits vm_limits;
     std::uint32_t active_request_limit = 0;
     std::uint64_t buffer_memory_limit_bytes = 0;
@@ -115,6 +115,8 @@ class ConfigState {
     std::map<std::size_t, std::string> user_counter_names;
   };
   Settings& settings() { return settings_; }
+  /// Applies a change of Settings::vm_limits to this state, even to the code that is running.
+  void apply_memory_limit();
   ConfigHost& host() const { return *setup_.host; }
   net::TlsMonitor* tls_monitor() const { return setup_.tls_monitor; }
   struct CronEntry {
@@ -149,6 +151,7 @@ class ConfigState {
   std::map<std::string, CronEntry, std::less<>> next_cron_;
   std::vector<std::pair<int, std::weak_ptr<const void>>> kept_;  // See keep_while_used().
   base::SteadyTime now_{};
+  std::size_t bytes_before_load_ = 0;
   bool is_loading_ = false;
   bool wants_reload_ = false;
 };

@@ -7,8 +7,8 @@
 
 #include "core/base/check.h"
 #include "core/base/prefetch.h"
+#include "core/base/printable.h"
 #include "core/request/redis_answers.h"
-#include "lua/native_hook.h"
 #include "lua/script_slot.h"
 #include "lua/worker_state.h"
 #include "proxy/pool/mcp/mcp_pool.h"
@@ -22,103 +22,10 @@ namespace {
 /// This much of a free slot is prefetched before a request needs it.
 constexpr std::size_t kSlotBytesFetched = 10 * base::kCacheLineBytes;
 
-Generator* box_at(lua_State* lua, int index) {
-  return static_cast<Generator*>(luaL_testudata(lua, index, kGeneratorType));
-}
+/// A slot takes at least about this much of Lua's memory, most of it for its coroutine.
+constexpr std::size_t kSlotLuaBytes = 1280;
 
-int collect_generator(lua_State* lua) {
-  std::destroy_at(box_at(lua, 1));
-  return 0;
-}
-
-int new_generator(lua_State* lua) {
-  push_generator(lua, Vm::owner_of<WorkerState>(lua));
-  return 1;
-}
-
-int new_handle(lua_State* lua) {
-  Generator& generator = check_generator(lua, 1);
-  if (generator.is_ready()) {
-    return raise(lua, "cannot modify function generator after calling ready");
-  }
-  if (generator.handles().size() >= kHandlesMax) {
-    return raise(lua, "too many handles for one function generator");
-  }
-  HandleTarget target;
-  if (const route::RouteChild* child = Vm::owner_of<WorkerState>(lua).child_at(lua, 2)) {
-    target.child = *child;
-    target.route = native_hook_at(lua, 2);
-  } else if (Generator* other = generator_at(lua, 2)) {
-    if (other->is_closed()) {
-      return raise(lua, "cannot use a replaced function in new_handle");
-    }
-    if (!other->is_ready()) {
-      return raise(lua, "invalid argument to new_handle");
-    }
-    target.generator = other;
-  } else if (WorkerState::is_router(lua, 2)) {
-    return raise(lua, "cannot assign a router to a handle in new_handle");
-  } else {
-    return raise(lua, "invalid argument to new_handle");
-  }
-  if (lua_isnoneornil(lua, 3) == 0) {
-    luaL_checktype(lua, 3, LUA_TTABLE);
-    lua_getfield(lua, 3, "mirror");
-    target.is_mirror = lua_toboolean(lua, -1) != 0;
-    Vm::owner_of<WorkerState>(lua).take_ring_levels(lua, 2, 3, target.child);
-  }
-  generator.push_anchors(lua);
-  lua_pushvalue(lua, 2);
-  lua_rawseti(lua, -2, static_cast<lua_Integer>(generator.handles().size()) + 1);
-  lua_pushinteger(lua, generator.add_handle(target));
-  return 1;
-}
-
-/// Reads the options of ready(), and raises an error if they are invalid. Stores `f` and `a` in the
-/// anchor table.
-std::uint32_t read_ready(lua_State* lua, Generator& generator) {
-  if (lua_getfield(lua, 2, "f") != LUA_TFUNCTION) {
-    raise(lua, "Must specify generator function ('f') to fgen:ready");
-  }
-  generator.push_anchors(lua);
-  lua_insert(lua, -2);
-  lua_setfield(lua, -2, "f");
-  lua_getfield(lua, 2, "a");
-  lua_setfield(lua, -2, "a");
-  lua_pop(lua, 1);
-  std::uint32_t objects = 0;
-  if (lua_getfield(lua, 2, "u") != LUA_TNIL) {
-    int is_number = 0;
-    const lua_Integer wanted = lua_tointegerx(lua, -1, &is_number);
-    if (is_number == 0 || wanted < 1 || wanted > kSlotObjectsMax) {
-      raise(lua, "user obj ('u') in fgen:ready must be between 1 and 255");
-    }
-    objects = static_cast<std::uint32_t>(wanted);
-  }
-  lua_pop(lua, 1);
-  return objects;
-}
-
-int ready(lua_State* lua) {
-  Generator& generator = check_generator(lua, 1);
-  luaL_checktype(lua, 2, LUA_TTABLE);
-  if (generator.is_ready()) {
-    return raise(lua, "cannot modify function generator after calling ready");
-  }
-  const std::uint32_t objects = read_ready(lua, generator);
-  lua_getfield(lua, 2, "n");
-  const std::string_view name = lua_type(lua, -1) == LUA_TSTRING ? text_at(lua, -1) : "anonymous";
-  generator.set_ready(name.substr(0, kGeneratorNameBytesMax), objects);
-  // The slot belongs to the generator before anything can raise.
-  if (!generator.build_first(lua)) {
-    return lua_error(lua);
-  }
-  return 0;
-}
-
-constexpr luaL_Reg kGeneratorMethods[] = {
-    {"new_handle", &new_handle}, {"ready", &ready}, {nullptr, nullptr}};
-constexpr luaL_Reg kGeneratorMetamethods[] = {{"__gc", &collect_generator}, {nullptr, nullptr}};
+constexpr base::Seconds kOverflowPause{1};
 
 }  // namespace
 
@@ -255,10 +162,25 @@ std::unique_ptr<ScriptSlot> Generator::build_slot(lua_State* lua) {
   return slot;
 }
 
+void Generator::on_script_error() {
+  if (state_.vm().heap().take_overflow()) {
+    paused_until_ = state_.loop().now() + kOverflowPause;
+  }
+}
+
 ScriptSlot* Generator::take_slot() {
+  if (state_.loop().now() < paused_until_) [[unlikely]] {
+    return nullptr;
+  }
   if (slots_.free().empty()) {
     pressure_ = 0;
     shrink_at_ = {};
+    if (!state_.vm().heap().has_room_for(slots_.size() * kSlotLuaBytes)) [[unlikely]] {
+      const std::string text = "not enough memory for more concurrent requests in function " +
+                               base::printable(name_) + " (mcp.vm_memory_limit)";
+      state_.events().on_script_error(text, text);
+      return nullptr;
+    }
     lua_State* lua = state_.current();
     std::unique_ptr<ScriptSlot> slot = build_slot(lua);
     if (slot == nullptr) {
@@ -451,7 +373,8 @@ void Generator::on_slot_free(ScriptSlot& slot) {
   if (slot.is_counted) {
     state_.stats().active.sub(1);
   }
-  if (is_closed_ || wants_to_shrink()) {
+  // A closed generator destroys all its slots together, after its last request.
+  if (is_closed_ ? active_ == 1 : wants_to_shrink()) {
     // The slot is still on the call stack, so it is destroyed at the end of the event-loop
     // iteration. It stays active until then, because it points into Lua objects that only this
     // generator keeps alive.
@@ -460,31 +383,6 @@ void Generator::on_slot_free(ScriptSlot& slot) {
     slots_.put_back(slot);
     on_inactive();
   }
-}
-
-Generator& push_generator(lua_State* lua, WorkerState& state) {
-  void* memory = lua_newuserdatauv(lua, sizeof(Generator), 1);
-  // The generator anchors its objects in a table of its own userdata, so cycles can be collected.
-  lua_newtable(lua);
-  lua_setiuservalue(lua, -2, 1);
-  auto* generator = std::construct_at(static_cast<Generator*>(memory), state);
-  luaL_setmetatable(lua, kGeneratorType);
-  state.register_object(lua, generator);
-  return *generator;
-}
-
-Generator& check_generator(lua_State* lua, int index) {
-  return *static_cast<Generator*>(luaL_checkudata(lua, index, kGeneratorType));
-}
-
-Generator* generator_at(lua_State* lua, int index) {
-  return box_at(lua, index);
-}
-
-void define_generator(lua_State* lua) {
-  define_type(lua, kGeneratorType, kGeneratorMethods, kGeneratorMetamethods);
-  lua_pushcfunction(lua, &new_generator);
-  lua_setfield(lua, -2, "funcgen_new");
 }
 
 }  // namespace kvferry::lua

@@ -55,6 +55,8 @@ struct HandleTarget {
   Generator* generator = nullptr;  // Another generator; `child` is then empty.
   Hookable* route = nullptr;       // Set if `child` is a native route.
   bool is_mirror = false;          // It may receive copies of transactions and blocking commands.
+
+  bool is_pool() const { return generator == nullptr && route == nullptr; }
 };
 
 class Generator final : public Hookable {
@@ -92,6 +94,9 @@ class Generator final : public Hookable {
   bool build_first(lua_State* lua);
   /// A slot of this generator calls this when its request has ended.
   void on_slot_free(ScriptSlot& slot);
+  /// Reports a script error in a request. If the heap has overflowed, the next request would cost
+  /// a full collection too, so the generator refuses requests for a while.
+  void on_script_error();
   /// Reports that a request, or the slot that it has left behind, no longer needs this generator.
   void on_inactive();
 
@@ -167,6 +172,7 @@ class Generator final : public Hookable {
   std::uint32_t active_ = 0;
   std::int32_t pressure_ = 0;
   base::SteadyTime shrink_at_{};
+  base::SteadyTime paused_until_{};  // See on_script_error().
   bool is_ready_ = false;
   bool is_counted_ = false;
   bool is_closed_ = false;

@@ -13,16 +13,22 @@ namespace kvferry::lua {
 using call::Call;
 using memcache::ReplyCode;
 using request::RouteReply;
+using request::RouteRequest;
 
 namespace {
 
-// User values of a context's userdata.
+// The user values of a context's userdata keep these objects alive. Each handle has a callback and
+// an enqueued request, and the objects of request_new() and response_new() follow.
 constexpr int kThreadValue = 1;
 constexpr int kFunctionValue = 2;
-constexpr int kObjectsValue = 3;
-constexpr int kFixedValues = 3;
 constexpr int callback_value(std::uint32_t handle) {
-  return kFixedValues + 1 + static_cast<int>(handle);
+  return kFunctionValue + 1 + 2 * static_cast<int>(handle);
+}
+constexpr int request_value(std::uint32_t handle) {
+  return callback_value(handle) + 1;
+}
+constexpr int made_value(std::uint32_t handles, std::size_t number) {
+  return callback_value(handles) + static_cast<int>(number);
 }
 
 /// This much of a coroutine, its stack and its request is prefetched before a reply resumes it.
@@ -58,6 +64,7 @@ ScriptSlot::ScriptSlot(Generator& generator, std::vector<std::unique_ptr<ScriptS
   for (const auto& child : children_) {
     if (child != nullptr) {
       child->parent_ = this;
+      has_children_ = true;
     }
   }
   state_.names().add_slots(name_, 1);
@@ -70,15 +77,9 @@ ScriptSlot::~ScriptSlot() {
   if (thread_ == nullptr) {
     return;
   }
-  // Detach the context and its objects, because a script may keep them longer than the slot lives.
+  // Detach the context, because a script may keep it longer than the slot lives.
   if (!ticket_.is_foreign()) {
     state_.tickets().withdraw(ticket_);
-  }
-  for (RequestBox* box : made_request_boxes_) {
-    box->request = nullptr;
-  }
-  for (ReplyBox* box : made_reply_boxes_) {
-    box->reply = nullptr;
   }
   lua_State* lua = state_.main();
   *context_box_ = nullptr;
@@ -119,12 +120,10 @@ int ScriptSlot::build_protected(lua_State* lua) {
 
 /// Creates this slot's userdata and its coroutine, anchors it in the generator, and pushes it.
 void ScriptSlot::make_context(lua_State* lua) {
-  const int values = kFixedValues + static_cast<int>(context_.handle_count());
+  const int values = made_value(local_handle(), generator_.objects_max()) - 1;
   auto* box = static_cast<ScriptSlot**>(lua_newuserdatauv(lua, sizeof(ScriptSlot*), values));
   *box = this;
   luaL_setmetatable(lua, kContextType);
-  lua_newtable(lua);
-  lua_setiuservalue(lua, -2, kObjectsValue);
   lua_State* thread = make_thread(lua);
   generator_.push_anchors(lua);
   lua_pushvalue(lua, -2);
@@ -143,7 +142,7 @@ void ScriptSlot::make_context(lua_State* lua) {
 /// Creates a coroutine for the context at the top of the stack, which keeps it alive.
 lua_State* ScriptSlot::make_thread(lua_State* lua) {
   lua_State* thread = lua_newthread(lua);
-  stack_ = state_.vm().last_block();
+  stack_ = state_.vm().heap().last_block();
   // A new coroutine would inherit the counting hook of the current run.
   lua_sethook(thread, nullptr, 0, 0);
   lua_setiuservalue(lua, -2, kThreadValue);
@@ -198,18 +197,11 @@ void ScriptSlot::answer_text(Call& call) {
   lua_settop(thread_, kFunctionPlace);
 }
 
-/// Pushes the context from the generator's anchors, for when the coroutine's stack has lost it.
-void ScriptSlot::push_anchored_context(lua_State* lua) const {
+void ScriptSlot::push_context(lua_State* lua) const {
   generator_.push_anchors(lua);
   lua_rawgetp(lua, -1, this);
   lua_remove(lua, -2);
-}
-
-void ScriptSlot::push_context(lua_State* lua) const {
-  lua_pushvalue(thread_, kContextPlace);
-  if (lua != thread_) {
-    lua_xmove(thread_, lua, 1);
-  }
+  KVF_DCHECK(is_context(lua_touserdata(lua, -1)));
 }
 
 void ScriptSlot::push_result(lua_State* lua, std::uint32_t handle) {
@@ -220,65 +212,109 @@ void ScriptSlot::push_result(lua_State* lua, std::uint32_t handle) {
   const RouteReply& reply = context_.reply(handle);
   if (reply.origin() == call::ReplyOrigin::Script) {
     push_text(lua, reply.bytes());
-    return;
+  } else if (const ScriptSlot* const child = child_of(handle);
+             child != nullptr && child->result_class_ != request::ResultClass::None) {
+    lua_pushvalue(child->thread_, kResultPlace);
+    lua_xmove(child->thread_, lua, 1);
+  } else {
+    ticket_.of_reply(handle).push(lua);
   }
-  ticket_.of_reply(handle).push(lua);
 }
 
 void ScriptSlot::push_local_result(lua_State* lua) {
-  const RouteReply& reply = context_.reply(local_handle());
-  RouteReply& copy = push_owned_reply(lua);
-  copy.copy_from(reply);
+  push_moved_reply(lua, context_.reply(local_handle()));
   context_.reopen(local_handle());
 }
 
-void ScriptSlot::set_callback(lua_State* lua, std::uint32_t handle) {
+RouteRequest& ScriptSlot::take_request_argument(lua_State* lua) {
+  const Ticket ticket = Ticket::at(lua, 2);
+  if (ticket == ticket_ && is_busy_) [[likely]] {
+    return *request_;
+  }
+  RouteRequest& request = check_request_to_send(lua, 2);
+  if (ticket.is_foreign() || ticket == root().ticket_) {
+    return request;
+  }
+  const auto copy = push_empty_request(lua);
+  copy.object.copy_from(request);
+  copy.done(lua, 0);
+  lua_replace(lua, 2);
+  return copy.object;
+}
+
+void ScriptSlot::enqueue(lua_State* lua, std::uint32_t handle, RouteRequest& request) {
+  if (context_.is_used(handle)) {
+    return;
+  }
+  if (&request != &own_request_) {
+    KVF_DCHECK(is_context(lua_touserdata(lua, 1)) && request_at(lua, 2) == &request);
+    lua_pushvalue(lua, 2);
+    lua_setiuservalue(lua, 1, request_value(handle));
+    holds_requests_ = true;
+  }
+  context_.enqueue(handle, request);
+}
+
+/// Pushes the very value that the script has enqueued on `handle`.
+void ScriptSlot::push_sent_request(lua_State* lua, std::uint32_t handle) const {
+  if (context_.request_of(handle) == &own_request_) {
+    ticket_.push(lua);
+    return;
+  }
   push_context(lua);
-  lua_insert(lua, -2);
-  lua_setiuservalue(lua, -2, callback_value(handle));
-  lua_pop(lua, 1);
+  lua_getiuservalue(lua, -1, request_value(handle));
+  lua_remove(lua, -2);
+}
+
+/// Lets Lua collect the enqueued requests. The function must have ended.
+void ScriptSlot::release_sent_requests() {
+  KVF_DCHECK(is_context(lua_touserdata(thread_, kContextPlace)));
+  holds_requests_ = false;
+  for (std::uint32_t handle = 0; handle < local_handle(); ++handle) {
+    if (context_.is_used(handle)) {
+      lua_pushnil(thread_);
+      lua_setiuservalue(thread_, kContextPlace, request_value(handle));
+    }
+  }
+}
+
+void ScriptSlot::set_callback(lua_State* lua, std::uint32_t handle) {
+  lua_setiuservalue(lua, 1, callback_value(handle));
   has_callback_[handle] = true;
   has_callbacks_ = true;
 }
 
-bool ScriptSlot::push_new_request(lua_State* lua) {
-  if (made_requests_.size() + made_replies_.size() >= generator_.objects_max()) {
-    return false;
-  }
-  has_made_objects_ = true;
-  made_requests_.push_back(std::make_unique<request::RouteRequest>());
-  made_request_boxes_.push_back(push_request(lua, *made_requests_.back()));
-  push_context(lua);
-  lua_getiuservalue(lua, -1, kObjectsValue);
-  lua_pushvalue(lua, -3);
-  lua_rawseti(lua, -2, static_cast<lua_Integer>(lua_rawlen(lua, -2)) + 1);
-  lua_pop(lua, 2);
-  return true;
-}
-
-bool ScriptSlot::push_new_reply(lua_State* lua) {
-  if (made_requests_.size() + made_replies_.size() >= generator_.objects_max()) {
-    return false;
-  }
-  has_made_objects_ = true;
-  made_replies_.push_back(std::make_unique<RouteReply>());
-  made_reply_boxes_.push_back(push_reply(lua, *made_replies_.back()));
-  push_context(lua);
-  lua_getiuservalue(lua, -1, kObjectsValue);
-  lua_pushvalue(lua, -3);
-  lua_rawseti(lua, -2, static_cast<lua_Integer>(lua_rawlen(lua, -2)) + 1);
-  lua_pop(lua, 2);
-  return true;
-}
-
-bool ScriptSlot::push_callback(lua_State* lua, std::uint32_t handle) {
-  if (!has_callbacks_ || !has_callback_[handle]) {
-    return false;
-  }
+void ScriptSlot::push_callback(lua_State* lua, std::uint32_t handle) const {
   push_context(lua);
   lua_getiuservalue(lua, -1, callback_value(handle));
   lua_remove(lua, -2);
+}
+
+template <typename Object>
+bool ScriptSlot::push_made(lua_State* lua, std::vector<Box<Object>*>& made) {
+  const std::size_t count = made_requests_.size() + made_replies_.size();
+  if (count >= generator_.objects_max()) {
+    return false;
+  }
+  made.push_back(&push_box<Object>(lua));
+  lua_pushvalue(lua, -1);
+  lua_setiuservalue(lua, 1, made_value(local_handle(), count));
+  has_made_objects_ = true;
   return true;
+}
+
+template bool ScriptSlot::push_made(lua_State*, std::vector<RequestBox*>&);
+template bool ScriptSlot::push_made(lua_State*, std::vector<ReplyBox*>&);
+
+void ScriptSlot::reset_objects() {
+  const auto reset_all = [this](const auto& boxes) {
+    for (auto* const box : boxes) {
+      box->object.reset();
+      box->count(thread_);
+    }
+  };
+  reset_all(made_requests_);
+  reset_all(made_replies_);
 }
 
 }  // namespace kvferry::lua

@@ -1,5 +1,4 @@
 // Runs one request in a slot: its start, its waits, its reply and its end.
-#include <algorithm>
 #include <utility>
 
 #include "core/base/check.h"
@@ -30,9 +29,9 @@ constexpr call::Failure kScriptFailure = call::not_sent(call::FailureKind::Rejec
 
 void ScriptSlot::send(Call& call, const memcache::Request& request) {
   const request::RouteRequest* const shared = take(call);
-  if (request_ == &own_request_) {
+  if (parent_ == nullptr) {
     own_request_.borrow(shared != nullptr ? shared->shown() : request);
-    charge(request.value.size());
+    charge(value_bytes_, request.value.size());
   }
   context_.begin(call);
   start();
@@ -40,34 +39,40 @@ void ScriptSlot::send(Call& call, const memcache::Request& request) {
 
 void ScriptSlot::serve(Call& call, const request::RedisAsk& ask) {
   take(call);
-  if (request_ == &own_request_) {
+  if (parent_ == nullptr) {
     own_request_.borrow(ask);
-    charge(ask.bytes().size());
+    charge(value_bytes_, ask.bytes().size());
   }
   context_.begin(call, ask.session());
   start();
 }
 
 /// Takes the call over. Returns the request object that an earlier route shares, if any.
-request::RouteRequest* ScriptSlot::take(Call& call) {
+const request::RouteRequest* ScriptSlot::take(Call& call) {
   KVF_CHECK(!is_busy_);
   is_busy_ = true;
   is_settled_ = false;
   call_ = &call;
-  if (parent_ != nullptr) {
-    ++parent_->busy_children_;
-  }
   auto* const shared = static_cast<request::RouteRequest*>(call.shared_request);
-  // Only a parent slot's request is borrowed. A native route may free its own too early.
-  request_ = parent_ != nullptr && shared != nullptr ? shared : &own_request_;
+  // Only a parent slot's request is used in place. A native route may free its own too early.
+  request_ = parent_ != nullptr ? shared : &own_request_;
   return shared;
 }
 
 void ScriptSlot::start() {
   lua_pushvalue(thread_, kFunctionPlace);
+  if (parent_ != nullptr) {
+    ++parent_->busy_children_;
+    parent_->push_sent_request(thread_, call_->owner_index);
+    resume(1);
+    return;
+  }
+  if (call_->shared_request != nullptr) {
+    own_request_.keep();  // The function could edit the request that this one borrows.
+  }
   ticket_.push(thread_);
   resume(1);
-  if (is_busy_ && request_ == &own_request_) {
+  if (is_busy_) {
     own_request_.keep();  // The request is still running, and the client's buffer will be reused.
   }
 }
@@ -104,7 +109,7 @@ void ScriptSlot::on_wait_over(bool has_timed_out) {
         lua_pushboolean(thread_, 1);
         arguments = 2;
       } else {
-        push_result(thread_, waiting_handle_);
+        push_result(thread_, context_.ended_by());
         arguments = 1;
       }
       break;
@@ -132,18 +137,41 @@ void ScriptSlot::on_wait_over(bool has_timed_out) {
 }
 
 Verdict ScriptSlot::on_arrival(std::uint32_t handle, ResultClass natural) {
-  state_.on_reply(context_.reply(handle), context_.request_of(handle), context_.client_fd());
-  charge(context_.reply(handle).bytes().size());
+  RouteReply& reply = context_.reply(handle);
+  // Sub-functions and native routes have logged their replies themselves.
+  if (reply.answerer != nullptr && reply.answerer->logging.is_on && handle != local_handle() &&
+      generator_.handles()[handle].is_pool()) [[unlikely]] {
+    state_.on_reply(reply, context_.request_of(handle), context_.client_fd());
+  }
+  if (is_unread_) {
+    reply.reset();
+    return {.result_class = natural};
+  }
+  charge(reply_bytes_, reply.bytes().size());
+  arrival_ = handle;
+  if (const ScriptSlot* const child = child_of(handle);
+      child != nullptr && child->result_class_ != ResultClass::None) {
+    natural = child->result_class_;
+  }
+  if (!has_callbacks_ || !has_callback_[handle]) [[likely]] {
+    return {.result_class = natural};
+  }
+  const Verdict verdict = run_callback(handle, natural);
+  root().drop_unread_replies();
+  return verdict;
+}
+
+Verdict ScriptSlot::run_callback(std::uint32_t handle, ResultClass natural) {
   Verdict verdict{.result_class = natural, .resumes = false};
   lua_State* lua = state_.current();
-  if (!push_callback(lua, handle)) {
-    return verdict;
-  }
+  push_callback(lua, handle);
   push_result(lua, handle);
-  ticket_.push(lua);
+  push_sent_request(lua, handle);
   const Vm::Run run(state_.vm(), lua);
+  const WorkerState::Running running(state_, lua, *this);
   if (lua_pcall(lua, 2, 2, 0) != LUA_OK) {
     state_.report_error(lua);
+    root().generator_.on_script_error();
     return verdict;
   }
   if (lua_isinteger(lua, -2) != 0) {
@@ -153,18 +181,27 @@ Verdict ScriptSlot::on_arrival(std::uint32_t handle, ResultClass natural) {
     } else if (said == static_cast<lua_Integer>(route::WaitMode::Ok)) {
       verdict.result_class = ResultClass::Ok;
     }
-    verdict.resumes = lua_isboolean(lua, -1) && lua_toboolean(lua, -1) != 0;
+    verdict.resumes = lua_toboolean(lua, -1) != 0;
   }
   lua_pop(lua, 2);
   return verdict;
 }
 
+void ScriptSlot::keep_arrived_reply() {
+  const std::uint32_t handle = std::exchange(arrival_, kNoHandle);
+  context_.reply(handle).keep();
+  if (ScriptSlot* const child = child_of(handle)) {
+    child->keep_arrival();
+  }
+}
+
 void ScriptSlot::fail(bool is_used_up) {
   // The message is on top of the coroutine's stack.
   state_.report_script_error(thread_);
+  root().generator_.on_script_error();
   if (is_used_up) {
     lua_State* lua = state_.main();
-    push_anchored_context(lua);
+    push_context(lua);
     thread_ = make_thread(lua);
     lua_pop(lua, 1);
   } else {
@@ -174,7 +211,7 @@ void ScriptSlot::fail(bool is_used_up) {
       lua_resetthread(thread_);
     }
     lua_settop(thread_, 0);
-    push_anchored_context(thread_);
+    push_context(thread_);
   }
   prepare_thread();
   if (context_.is_waiting()) {
@@ -190,32 +227,42 @@ void ScriptSlot::fail(bool is_used_up) {
 
 void ScriptSlot::finish() {
   // The result count of lua_resume() includes the context and the function, so it is not used.
-  constexpr int kFirst = kFunctionPlace + 1;
-  lua_settop(thread_, std::max(lua_gettop(thread_), kFirst));
-  if (request_->is_redis()) {
-    finish_redis(kFirst);
-  } else if (RouteReply* reply = reply_at(thread_, kFirst)) {
+  lua_settop(thread_, kResultPlace);
+  const RouteReply* const reply = reply_at(thread_, kResultPlace);
+  const bool is_usable = reply != nullptr && !reply->is_empty() && !reply->is_closed();
+  if (is_usable && parent_ != nullptr) {
+    pass_to_parent(*reply);
+  } else if (request_->is_redis()) {
+    finish_redis(is_usable ? reply : nullptr);
+  } else if (is_usable && !reply->is_redis()) {
     answer_with(*reply);
-  } else if (lua_type(thread_, kFirst) == LUA_TSTRING) {
-    const std::string_view text = text_at(thread_, kFirst);
-    answer(text, ReplyCode::Other, call::ReplyOrigin::Script);
+  } else if (lua_type(thread_, kResultPlace) == LUA_TSTRING) {
+    answer(text_at(thread_, kResultPlace), ReplyCode::Other, call::ReplyOrigin::Script);
   } else {
     answer_unusable(kBadResponseLine);
   }
-  lua_settop(thread_, kFunctionPlace);
   end();
 }
 
-/// Answers a Redis client with the value that the function has returned at `result`.
-void ScriptSlot::finish_redis(int result) {
-  const RouteReply* const reply = reply_at(thread_, result);
-  const std::string_view answered = redis_answer_at(thread_, result, context_.session().version);
-  if (reply != nullptr && reply->is_redis() && !reply->is_empty() && !reply->bytes().empty()) {
+/// Answers with a reply without bytes, because the parent's script gets the returned value itself.
+void ScriptSlot::pass_to_parent(const RouteReply& reply) {
+  result_class_ = reply.natural_class();
+  answer({}, ReplyCode::Ok, call::ReplyOrigin::Answerer, reply.failure());
+}
+
+/// Answers a Redis client with the value that the function has returned, which may be `reply`.
+void ScriptSlot::finish_redis(const RouteReply* reply) {
+  if (reply != nullptr && reply->is_redis() && !reply->bytes().empty()) {
+    call_->answerer = reply->answerer;
     answer_redis(reply->bytes(), reply->failure());
-  } else if (!answered.empty()) {
-    answer_redis(answered);
-  } else if (lua_type(thread_, result) == LUA_TSTRING && is_redis_reply(text_at(thread_, result))) {
-    answer_redis(text_at(thread_, result));
+    return;
+  }
+  const std::string_view made = redis_answer_at(thread_, kResultPlace, context_.session().version);
+  if (!made.empty()) {
+    answer_redis(made);
+  } else if (lua_type(thread_, kResultPlace) == LUA_TSTRING &&
+             is_redis_reply(text_at(thread_, kResultPlace))) {
+    answer_redis(text_at(thread_, kResultPlace));
   } else {
     answer_script_error();
   }
@@ -238,11 +285,8 @@ void ScriptSlot::answer_failure(std::string_view line, call::Failure failure) {
   answer(line, ReplyCode::ServerError, call::ReplyOrigin::Failure, failure);
 }
 
-void ScriptSlot::answer_with(RouteReply& reply) {
-  if (reply.is_redis() || reply.is_closed() || reply.is_empty()) {
-    answer_unusable(kBadResponseLine);
-    return;
-  }
+void ScriptSlot::answer_with(const RouteReply& reply) {
+  call_->answerer = reply.answerer;
   if (!reply.is_ok() && reply.type() != request::AnswerType::Error) {
     answer_failure(
         reply.lacked_room() ? request::kNoRoomLine : kBackendFailureLine,
@@ -255,8 +299,17 @@ void ScriptSlot::answer_with(RouteReply& reply) {
 void ScriptSlot::answer(std::string_view bytes, ReplyCode code, call::ReplyOrigin origin,
                         call::Failure failure) {
   Call& call = *std::exchange(call_, nullptr);
+  // The answer may start other requests, before a callback of this one reads its replies.
+  if ((context_.inflight() != 0 || busy_children_ != 0) && may_run_callback()) [[unlikely]] {
+    keep_arrival();
+  }
   if (parent_ == nullptr && !request_->is_redis()) {
     call.quiet = request_->quietness();
+  }
+  if (bytes.size() >= net::kDirectBytesMin && origin == call::ReplyOrigin::Answerer && !failure &&
+      call.sink->take_runs(call, {&bytes, 1})) {
+    call::end_runs(call, code);
+    return;
   }
   call.sink->on_reply(call, call::ReplyPart{.bytes = bytes,
                                             .code = code,
@@ -277,33 +330,79 @@ void ScriptSlot::on_settled() {
 }
 
 void ScriptSlot::settle_if_done() {
-  if (!is_settled_ || busy_children_ != 0 || !is_busy_) {
-    return;
-  }
-  is_busy_ = false;
-  state_.stats().buffer_bytes.sub(std::exchange(charged_bytes_, 0));
-  ticket_ = state_.tickets().renew(ticket_, *this);
-  context_.reset();
-  if (has_made_objects_) {
-    for (const auto& made : made_requests_) {
-      made->reset();
-    }
-    for (const auto& made : made_replies_) {
-      made->reset();
-    }
-  }
-  own_request_.reset();
-  request_ = nullptr;
-  if (parent_ != nullptr) {
+  if (!is_settled_ || busy_children_ != 0) {
+    root().drop_unread_replies();
+  } else if (parent_ != nullptr) {
     --parent_->busy_children_;
     parent_->settle_if_done();
   } else {
+    reset();
     generator_.on_slot_free(*this);
   }
 }
 
-void ScriptSlot::charge(std::size_t bytes) {
-  charged_bytes_ += bytes;
+/// Returns true if a callback or a sub-function of this request has yet to run.
+bool ScriptSlot::may_run_callback() const {
+  for (std::uint32_t i = 0; (has_callbacks_ || has_children_) && i < local_handle(); ++i) {
+    const ScriptSlot* const child = child_of(i);
+    if ((has_callback_[i] && context_.is_in_flight(i)) ||
+        (child != nullptr && child->is_busy_ && child->may_run_script())) {
+      return true;
+    }
+  }
+  return false;
+}
+
+/// Frees the replies of this root's tree once no script can read them. Otherwise one stalled mirror
+/// would fill the memory with the replies of the healthy backends.
+void ScriptSlot::drop_unread_replies() {
+  if (!is_unread_ && !may_run_script()) {
+    drop_replies();
+  }
+}
+
+void ScriptSlot::drop_replies() {
+  is_unread_ = true;
+  ticket_ = state_.tickets().renew(ticket_, *this);
+  state_.stats().buffer_bytes.sub(std::exchange(reply_bytes_, 0));
+  for (std::uint32_t i = 0; i < local_handle(); ++i) {
+    if (context_.is_complete(i)) {
+      context_.reply(i).reset();
+    }
+    if (ScriptSlot* const child = child_of(i); child != nullptr && child->is_busy_) {
+      child->drop_replies();
+    }
+  }
+}
+
+/// Frees this slot and its sub-functions for the next request.
+void ScriptSlot::reset() {
+  KVF_CHECK(is_settled_ && busy_children_ == 0);
+  for (std::uint32_t i = 0; has_children_ && i < local_handle(); ++i) {
+    if (ScriptSlot* const child = child_of(i); child != nullptr && child->is_busy_) {
+      child->reset();
+    }
+  }
+  is_busy_ = false;
+  is_unread_ = false;
+  arrival_ = kNoHandle;
+  result_class_ = ResultClass::None;
+  state_.stats().buffer_bytes.sub(std::exchange(value_bytes_, 0) + std::exchange(reply_bytes_, 0));
+  ticket_ = state_.tickets().renew(ticket_, *this);
+  lua_settop(thread_, kFunctionPlace);
+  if (holds_requests_) {
+    release_sent_requests();
+  }
+  context_.reset();
+  if (has_made_objects_) {
+    reset_objects();
+  }
+  own_request_.reset();
+  request_ = nullptr;
+}
+
+void ScriptSlot::charge(std::size_t& total, std::size_t bytes) {
+  total += bytes;
   state_.stats().buffer_bytes.add(bytes);
 }
 

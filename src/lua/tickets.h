@@ -40,7 +40,7 @@ class Ticket {
   constexpr Ticket(std::uint32_t number, std::uint32_t serial)
       : bits_(kMark | (std::uint64_t{number} << (kWhatBits + kSerialBits)) |
               (std::uint64_t{serial} << kWhatBits)) {}
-  /// Returns the light userdata at `index` as a ticket.
+  /// Returns the value at `index` as a ticket, which is foreign unless the value is one.
   static Ticket at(lua_State* lua, int index) {
     return Ticket(std::bit_cast<std::uint64_t>(lua_touserdata(lua, index)));
   }
@@ -68,6 +68,8 @@ class Ticket {
   constexpr bool is_last() const { return serial() == (1U << kSerialBits) - 1; }
   /// Returns the ticket of the slot's next request. is_last() must be false.
   constexpr Ticket next() const { return Ticket(bits_ + (std::uint64_t{1} << kWhatBits)); }
+
+  friend constexpr bool operator==(Ticket, Ticket) = default;
 
  private:
   static constexpr std::uint64_t kMark = std::uint64_t{1} << 63U;

@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <csetjmp>
 #include <cstdio>
-#include <cstdlib>
 #include <utility>
 
-#include "core/base/check.h"
 #include "lua/bindings/string_patterns.h"
 #include "lua/script_file.h"
 
@@ -22,21 +20,11 @@ extern "C" [[noreturn]] void __longjmp_chk(jmp_buf place, int value) {
 namespace kvferry::lua {
 namespace {
 
-/// Lua does not report the end of a garbage collection cycle, so each cycle collects a sentinel
-/// object. Its finalizer counts the cycle, and creates the next sentinel.
-int on_cycle(lua_State* lua) {
-  auto* runs = static_cast<std::uint64_t*>(lua_touserdata(lua, lua_upvalueindex(1)));
-  ++*runs;
-  lua_newuserdatauv(lua, 0, 0);
-  lua_getmetatable(lua, 1);
-  lua_setmetatable(lua, -2);
-  return 0;
-}
+/// A load may allocate this much more before the collector works, because a collection follows it.
+constexpr int kLoadCreditKib = 4096;
 
 Vm& vm_of(lua_State* lua) {
-  void* vm = nullptr;
-  lua_getallocf(lua, &vm);
-  return *static_cast<Vm*>(vm);
+  return static_cast<Vm&>(Heap::of(lua)->runner());
 }
 
 void on_instructions_used(lua_State* lua, lua_Debug* /*event*/) {
@@ -97,89 +85,45 @@ int write_chunk(lua_State* /*lua*/, const void* bytes, std::size_t size, void* o
 }  // namespace
 
 Vm::Vm(const VmLimits& limits, void* owner)
-    : limits_(limits),
-      gc_runs_(std::make_unique<std::uint64_t>(0)),
-      main_(lua_newstate(&Vm::allocate, this)),
+    : heap_(*this),
+      main_(heap_.open()),
       watchdog_(Watchdog::Callback::to<&Vm::on_watch_period>(this)) {
-  KVF_CHECK(main_ != nullptr);
+  set_limits(limits);
   *static_cast<void**>(lua_getextraspace(main_)) = owner;
   lua_atpanic(main_, &Vm::on_panic);
   luaL_openlibs(main_);
   replace_coroutine_functions(main_);
   replace_pattern_functions(main_);
   replace_file_loaders(main_);
-  watch_collector();
 }
 
 Vm::~Vm() {
   lua_close(main_);
 }
 
-void Vm::watch_collector() {
-  lua_newuserdatauv(main_, 0, 0);
-  lua_newtable(main_);
-  lua_pushlightuserdata(main_, gc_runs_.get());
-  lua_pushcclosure(main_, &on_cycle, 1);
-  lua_setfield(main_, -2, "__gc");
-  lua_setmetatable(main_, -2);
-  lua_pop(main_, 1);
+void Vm::set_limits(const VmLimits& limits) {
+  limits_ = limits;
+  heap_.set_limits(limits.vm_bytes_max, limits.run_bytes_max);
 }
 
-void* Vm::allocate(void* self, void* block, std::size_t old_size, std::size_t new_size) {
-  Vm& vm = *static_cast<Vm*>(self);
-  if (vm.profile_ != nullptr) [[unlikely]] {
-    vm.profile_->note(block, old_size, new_size);
+void Vm::set_load_limit(std::size_t vm_bytes_max, std::size_t kept_bytes) {
+  heap_.set_limits(vm_bytes_max + std::min(kept_bytes, vm_bytes_max), Heap::kNoCeiling);
+  if (run_.load(std::memory_order_relaxed) != nullptr) {
+    heap_.exchange_ceiling(heap_.run_ceiling());
+  } else {
+    lua_gc(main_, LUA_GCSTEP, -kLoadCreditKib);
   }
-  if (block == nullptr) {
-    old_size = 0;  // Lua passes the kind of the object here.
-  }
-  // Lua's allocator is meant to be a realloc.
-  // NOLINTBEGIN(cppcoreguidelines-no-malloc,cppcoreguidelines-owning-memory)
-  if (new_size == 0) {
-    std::free(block);
-    vm.used_bytes_ -= old_size;
-    return nullptr;
-  }
-  if (new_size > old_size) {
-    if (vm.used_bytes_ - old_size + new_size > vm.bytes_max_) {
-      return nullptr;
-    }
-    if (kCanFailAllocations && vm.is_to_fail()) [[unlikely]] {
-      return nullptr;
-    }
-  }
-  void* moved = std::realloc(block, new_size);
-  // NOLINTEND(cppcoreguidelines-no-malloc,cppcoreguidelines-owning-memory)
-  if (moved != nullptr) {
-    vm.last_block_ = moved;
-    vm.used_bytes_ = vm.used_bytes_ - old_size + new_size;
-  }
-  return moved;
 }
 
-bool Vm::is_to_fail() noexcept {
-  // No failure is injected while no script runs.
-  if (fault_.countdown == 0 || bytes_max_ == std::numeric_limits<std::size_t>::max()) {
-    return false;
-  }
-  const bool fails_each = fault_.failing == Failing::Each;
-  if (fails_each && bounded_run() == nullptr) {
-    return false;  // A load is running, and not a request.
-  }
-  if (fault_.countdown > 1) {
-    --fault_.countdown;
-    return false;
-  }
-  if (!std::exchange(fault_.has_failed, true)) {
-    return true;
-  }
-  // This is Lua's last attempt, after an emergency garbage collection.
-  if (fails_each) {
-    fault_ = Fault{.countdown = fault_.each, .each = fault_.each, .failing = Failing::Each};
-  } else if (fault_.failing == Failing::One) {
-    fault_.countdown = 0;
-  }
-  return true;
+bool Vm::is_in_request() const noexcept {
+  const Run* const run = run_.load(std::memory_order_relaxed);
+  return run != nullptr && run->kind_ == Run::Kind::Request;
+}
+
+void Vm::stop_request() noexcept {
+  Run& run = *run_.load(std::memory_order_relaxed);
+  run.lacks_memory_ = true;
+  run.use_up();
 }
 
 int Vm::on_panic(lua_State* lua) {
@@ -193,9 +137,10 @@ Vm::Run::Run(Vm& vm, lua_State* lua, Kind kind) noexcept
     : vm_(vm),
       lua_(lua),
       outer_(vm.run_.load(std::memory_order_relaxed)),
-      before_(vm.bytes_max_),
+      kind_(kind),
       is_bounded_(kind == Kind::Request && vm.limits_.run_instructions_max != 0) {
   if (outer_ == nullptr) {
+    vm.heap_.pace(vm.main_);
     vm.begin_outermost(is_bounded_);
   }
   std::atomic_signal_fence(std::memory_order_seq_cst);
@@ -204,9 +149,13 @@ Vm::Run::Run(Vm& vm, lua_State* lua, Kind kind) noexcept
   if (vm.is_counting_.load(std::memory_order_relaxed)) [[unlikely]] {
     count();
   }
-  const std::size_t room =
-      vm.limits_.vm_bytes_max - std::min(vm.used_bytes_, vm.limits_.vm_bytes_max);
-  vm.bytes_max_ = vm.used_bytes_ + std::min(room, vm.limits_.run_bytes_max);
+  outer_ceiling_ = vm.heap_.exchange_ceiling(vm.heap_.run_ceiling());
+}
+
+void Vm::Run::use_up() noexcept {
+  is_used_up_ = true;
+  is_hooked_ = true;
+  lua_sethook(lua_, &on_instructions_used, LUA_MASKCOUNT, 1);
 }
 
 bool Vm::Run::is_counted_outside() const noexcept {
@@ -273,13 +222,17 @@ void Vm::on_watch_period() noexcept {
 }
 
 void Vm::on_used_up(lua_State* lua) {
-  if (Run* const run = vm_of(lua).bounded_run(); run != nullptr) {
-    run->is_used_up_ = true;
-    run->is_hooked_ = true;
-    lua_sethook(run->lua_, &on_instructions_used, LUA_MASKCOUNT, 1);
+  const Vm& vm = vm_of(lua);
+  const Run* const innermost = vm.run_.load(std::memory_order_relaxed);
+  const bool lacks_memory = innermost != nullptr && innermost->lacks_memory_;
+  if (Run* const run = vm.bounded_run(); run != nullptr && !lacks_memory) {
+    run->use_up();
   }
   lua_sethook(lua, &on_instructions_used, LUA_MASKCOUNT, 1);
-  luaL_error(lua, "instruction budget of this request is used up (mcp.run_instruction_limit)");
+  luaL_error(lua,
+             lacks_memory
+                 ? "not enough memory"
+                 : "instruction budget of this request is used up (mcp.run_instruction_limit)");
   __builtin_unreachable();
 }
 

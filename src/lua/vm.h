@@ -1,4 +1,4 @@
-// Vm is one Lua state, with budgets for memory and instructions.
+// Vm is one Lua state, with budgets for memory (heap.h) and instructions.
 //
 // Counting costs a function call per instruction, so with the usual budgets it starts only after a
 // watchdog has seen a long run:
@@ -12,22 +12,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
-#include <memory>
 #include <string>
-#include <utility>
 
 #include <lua.hpp>
 
-#include "lua/memory_profile.h"
+#include "lua/heap.h"
 #include "lua/watchdog.h"
 
 namespace kvferry::lua {
-
-/// The default limit on the total memory of a state.
-inline constexpr std::size_t kVmBytesMax = std::size_t{256} << 20;
-/// The default limit on the growth of a state during one run, which lasts until a wait or the end.
-inline constexpr std::size_t kRunBytesMax = std::size_t{64} << 20;
 
 /// The default limit on the instructions of one run, which take some tenths of a second.
 inline constexpr std::uint32_t kRunInstructionsMax = 20'000'000;
@@ -37,13 +29,6 @@ inline constexpr std::uint32_t kWatchedInstructionsMin = 10'000'000;
 /// Coroutines that scripts create are charged in steps of this size.
 inline constexpr std::uint32_t kCoroutineInstructionsStep = 1000;
 
-/// Tests can inject allocation failures in builds where KVF_DCHECK is active.
-#ifdef NDEBUG
-inline constexpr bool kCanFailAllocations = false;
-#else
-inline constexpr bool kCanFailAllocations = true;
-#endif
-
 struct VmLimits {
   std::size_t vm_bytes_max = kVmBytesMax;
   std::size_t run_bytes_max = kRunBytesMax;
@@ -52,7 +37,7 @@ struct VmLimits {
   friend bool operator==(const VmLimits&, const VmLimits&) = default;
 };
 
-class Vm {
+class Vm final : public Heap::Runner {
  public:
   /// Opens a state with all standard libraries. owner_of() returns `owner`, also in coroutines.
   Vm(const VmLimits& limits, void* owner);
@@ -67,40 +52,18 @@ class Vm {
     return **static_cast<Owner**>(lua_getextraspace(lua));
   }
 
-  std::size_t used_bytes() const { return used_bytes_; }
-  /// Returns the block of the latest allocation, which is usually Lua's newest object.
-  const void* last_block() const { return last_block_; }
-  /// Returns the number of completed garbage collection cycles.
-  std::uint64_t gc_runs() const { return *gc_runs_; }
-  void set_limits(const VmLimits& limits) { limits_ = limits; }
-  /// Starts counting allocations by kind, and reports them under `name`.
-  void profile_memory(std::string name) {
-    profile_ = std::make_unique<MemoryProfile>(std::move(name));
-  }
-  /// Returns MemoryProfile::take_line(), or an empty text if profiling is off.
-  std::string take_profile_line() {
-    return profile_ == nullptr ? std::string() : profile_->take_line();
-  }
+  Heap& heap() { return heap_; }
+  const VmLimits& limits() const { return limits_; }
+  void set_limits(const VmLimits& limits);
+  /// Replaces the memory limits with that of a load, until the next set_limits(). A load may take
+  /// `vm_bytes_max` beside the `kept_bytes` of the scripts that it replaces.
+  void set_load_limit(std::size_t vm_bytes_max, std::size_t kept_bytes);
   /// Raises the error for an exhausted instruction budget. Every further instruction of the run
   /// raises it again, so that a script cannot continue with pcall.
   [[noreturn]] static void on_used_up(lua_State* lua);
   /// Charges work that the run's own hook does not see: the instructions of a coroutine that the
   /// script has made, or the steps of a pattern match. Raises if the budget is used up.
   static void charge(lua_State* lua, std::uint64_t instructions);
-  /// Selects the allocations that fail if kCanFailAllocations is true. Lua's retry after an
-  /// emergency collection counts as the same allocation.
-  enum class Failing : std::uint8_t {
-    One,  // Later allocations, such as that of the error, succeed.
-    AllAfter,
-    // Every n-th allocation fails, except during loads.
-    Each,
-  };
-  /// Makes the `n`-th next allocation of scripts fail. 0 turns failures off.
-  void fail_allocation_for_test(std::uint64_t n, Failing failing = Failing::AllAfter) {
-    fault_ = Fault{.countdown = n, .each = n, .failing = failing};
-  }
-  /// Returns true if an allocation has failed since then.
-  bool has_failed_for_test() const { return fault_.has_failed; }
 
   /// A Run marks the time during which script code runs on `lua`. It enforces the memory budget,
   /// and for requests the instruction budget. Outside a Run allocations never fail, because Lua
@@ -111,7 +74,7 @@ class Vm {
     enum class Kind : std::uint8_t { Request, Load };
     Run(Vm& vm, lua_State* lua, Kind kind = Kind::Request) noexcept;
     ~Run() {
-      vm_.bytes_max_ = before_;
+      vm_.heap_.exchange_ceiling(outer_ceiling_);
       vm_.run_.store(outer_, std::memory_order_relaxed);
       // The watchdog does not touch a run that has left the list.
       std::atomic_signal_fence(std::memory_order_seq_cst);
@@ -121,13 +84,14 @@ class Vm {
     }
     Run(const Run&) = delete;
     Run& operator=(const Run&) = delete;
-    /// Returns true if the script exhausted its instructions. Its coroutine must not be reused,
-    /// because Lua leaves hooks off after an error in a hook.
+    /// Returns true if a hook has stopped the script, for its instructions or its memory. Its
+    /// coroutine must not be reused, because Lua leaves hooks off after an error in a hook.
     bool is_used_up() const { return is_used_up_; }
 
    private:
     friend class Vm;
     void count() noexcept;
+    void use_up() noexcept;
     void stop_counting() noexcept;
     /// Returns true if an enclosing run counts instructions on the same coroutine.
     bool is_counted_outside() const noexcept;
@@ -135,11 +99,13 @@ class Vm {
     Vm& vm_;
     lua_State* lua_;
     Run* outer_;  // The enclosing run.
-    std::size_t before_;
+    std::size_t outer_ceiling_;
     std::uint64_t charged_instructions_ = 0;  // By charge().
-    bool is_bounded_;                         // It has an instruction budget.
+    Kind kind_;
+    bool is_bounded_;  // It has an instruction budget.
     bool is_hooked_ = false;
     bool is_used_up_ = false;
+    bool lacks_memory_ = false;
   };
 
   /// A Pause lifts the memory budget while kvferry's own code interrupts a run, for example to
@@ -147,8 +113,8 @@ class Vm {
   class Pause {
    public:
     explicit Pause(Vm& vm) noexcept
-        : vm_(vm), before_(std::exchange(vm.bytes_max_, std::numeric_limits<std::size_t>::max())) {}
-    ~Pause() { vm_.bytes_max_ = before_; }
+        : vm_(vm), before_(vm.heap_.exchange_ceiling(Heap::kNoCeiling)) {}
+    ~Pause() { vm_.heap_.exchange_ceiling(before_); }
     Pause(const Pause&) = delete;
     Pause& operator=(const Pause&) = delete;
 
@@ -158,26 +124,18 @@ class Vm {
   };
 
  private:
-  static void* allocate(void* self, void* block, std::size_t old_size, std::size_t new_size);
+  // Heap::Runner
+  bool is_in_request() const noexcept override;
+  void stop_request() noexcept override;
+
   static int on_panic(lua_State* lua);
-  void watch_collector();
   void begin_outermost(bool is_bounded) noexcept;
   /// Returns the innermost run with an instruction budget, or null.
   Run* bounded_run() const noexcept;
   void on_watch_period() noexcept;
 
   VmLimits limits_;
-  std::size_t used_bytes_ = 0;
-  std::size_t bytes_max_ = std::numeric_limits<std::size_t>::max();
-  struct Fault {
-    std::uint64_t countdown = 0;  // At 1 the next one fails; 0: none.
-    std::uint64_t each = 0;       // The value at which the countdown restarts.
-    Failing failing = Failing::AllAfter;
-    bool has_failed = false;
-  };
-  bool is_to_fail() noexcept;
-  Fault fault_;
-  const void* last_block_ = nullptr;
+  Heap heap_;
   // The watchdog's signal handler also uses these members, between any two instructions.
   std::atomic<Run*> run_{nullptr};             // The innermost.
   std::atomic<std::uint64_t> serial_{0};       // Identifies the outermost run.
@@ -185,8 +143,6 @@ class Vm {
   std::atomic<bool> is_watched_{false};
   std::atomic<bool> is_counting_{false};
   bool can_watch_ = kCanWatch;
-  std::unique_ptr<std::uint64_t> gc_runs_;
-  std::unique_ptr<MemoryProfile> profile_;  // Null if profiling is off.
   lua_State* main_ = nullptr;
   Watchdog watchdog_;
 };

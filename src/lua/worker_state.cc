@@ -17,8 +17,6 @@ namespace kvferry::lua {
 
 namespace {
 
-constexpr std::size_t kIdleGarbageBytesMax = std::size_t{256} * 1024;
-
 constexpr std::size_t kTracebackBytesMax = 4096;
 
 /// Returns a seed other than 0. This takes tens of microseconds in a virtual machine.
@@ -37,14 +35,15 @@ WorkerState::WorkerState(const Setup& setup)
     : setup_(setup),
       local_(setup.local),
       vm_(setup.limits, this),
+      collector_(setup.loop, vm_),
       globals_(vm_.main()),
       hooks_(setup.loop, setup.calls, setup.local, setup.stats),
       burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)),
       random_state_(draw_seed()) {
   if (!setup.profile_name.empty()) {
-    vm_.profile_memory(setup.profile_name);
+    vm_.heap().profile(setup.profile_name);
   }
-  vm_.fail_allocation_for_test(setup.failing_allocation, Vm::Failing::Each);
+  vm_.heap().fail_allocation_for_test(setup.failing_allocation, Heap::Failing::Each);
   lua_State* lua = main();
   lua_newtable(lua);
   lua_newtable(lua);
@@ -101,10 +100,12 @@ void WorkerState::define_api() {
 base::Result<void> WorkerState::prepare(const ScriptLoad& load) {
   drop_staged();
   globals_.save();
+  vm_.set_load_limit(load.vm_limits.vm_bytes_max, vm_.heap().used_bytes());
   base::Result<void> done = run_files(load);
   if (done) {
     done = run_routes(load);
   }
+  vm_.set_limits(vm_.limits());
   lua_settop(main(), 0);
   next_limits_ = load.limits;
   next_shrink_ = load.shrink;
@@ -168,6 +169,7 @@ void WorkerState::commit() {
   hooks_.set_limits(next_limits_);
   vm_.set_limits(next_vm_limits_);
   lua_gc(main(), LUA_GCINC, static_cast<int>(next_gc_ratio_ * 100), 0, 0);
+  vm_.heap().set_gc_ratio(next_gc_ratio_);
   shrink_ = next_shrink_;
   if (next_counters_ != user_counters_) {
     if (user_counters_ != nullptr) {
@@ -180,34 +182,24 @@ void WorkerState::commit() {
   }
   drop_staged();
   globals_.forget();
-  // Collect the replaced objects now, rather than in some later cycle.
-  lua_gc(main(), LUA_GCCOLLECT);
-  keep_house();
+  collector_.start();  // Only a collection closes the pools that were replaced.
+  publish_sizes();
 }
 
 void WorkerState::abort() {
   drop_staged();
   globals_.restore();  // The old hooks keep running, and need the globals of their own load.
-  lua_gc(main(), LUA_GCCOLLECT);
-}
-
-/// Only allocations drive Lua's collector, so the garbage of a burst would otherwise stay.
-void WorkerState::collect_if_idle() {
-  const std::size_t used_bytes = vm_.used_bytes();
-  live_bytes_ = std::min(live_bytes_, used_bytes);
-  if (used_bytes == sampled_bytes_ && used_bytes - live_bytes_ > kIdleGarbageBytesMax) {
-    // The first cycle runs the finalizers, and the second frees their objects.
-    lua_gc(main(), LUA_GCCOLLECT);
-    lua_gc(main(), LUA_GCCOLLECT);
-    live_bytes_ = vm_.used_bytes();
-  }
-  sampled_bytes_ = vm_.used_bytes();
+  collector_.start();
 }
 
 void WorkerState::keep_house() {
-  collect_if_idle();
-  setup_.stats.memory_bytes.set(vm_.used_bytes());
-  setup_.stats.gc_runs.set(vm_.gc_runs());
+  collector_.review();
+  publish_sizes();
+}
+
+void WorkerState::publish_sizes() {
+  setup_.stats.memory_bytes.set(vm_.heap().used_bytes());
+  setup_.stats.gc_runs.set(vm_.heap().gc_runs());
 }
 
 void WorkerState::stage(lua_State* lua, StagedHook hook) {

@@ -22,6 +22,7 @@
 #include "core/call/target.h"
 #include "core/net/loop.h"
 #include "core/request/route_reply.h"
+#include "lua/background_collector.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/config_value.h"
@@ -64,7 +65,7 @@ struct ScriptLoad {
   RequestLimits limits;  // This worker's share.
   SlotShrink shrink;
   VmLimits vm_limits;
-  double gc_ratio = 2.0;
+  double gc_ratio = kGcRatio;
   /// The highest index of user counters plus one. 0 keeps the existing counters.
   std::size_t user_counters = 0;
   /// The indexes whose names have changed. These counters restart at 0.
@@ -204,7 +205,7 @@ class WorkerState final : private ConfigObjects {
   void keep_house();
   /// Returns the allocation counts since the last call as a line, or an empty text if there are
   /// none.
-  std::string take_profile_line() { return vm_.take_profile_line(); }
+  std::string take_profile_line() { return vm_.heap().take_profile_line(); }
 
   // The rest is for this module only.
 
@@ -302,7 +303,7 @@ class WorkerState final : private ConfigObjects {
   void on_reply(const request::RouteReply& reply, const request::RouteRequest* request,
                 int client_fd);
   /// Reports that objects have become unreachable which the last collection may have kept.
-  void note_garbage() { live_bytes_ = 0; }
+  void note_garbage() { collector_.note_garbage(); }
   /// Destroys `slot` later, when no call on it is in progress, and then tells its generator.
   void bury(std::unique_ptr<ScriptSlot> slot);
 
@@ -321,15 +322,14 @@ class WorkerState final : private ConfigObjects {
   void drop_staged();
   void drop(std::vector<int>& refs);
   void empty_graveyard();
-  void collect_if_idle();
+  void publish_sizes();
 
   Setup setup_;
   LocalTarget local_;
   std::map<const call::Target*, CheckedPool> checked_pools_;
-  TicketBook tickets_;             // Slots return their tickets while vm_ closes.
-  std::size_t live_bytes_ = 0;     // The size of the state after collect_if_idle() has collected.
-  std::size_t sampled_bytes_ = 0;  // Its size at the last keep_house().
+  TicketBook tickets_;  // Slots return their tickets while vm_ closes.
   Vm vm_;
+  BackgroundCollector collector_;
   SavedGlobals globals_;
   Hooks hooks_;
   std::unique_ptr<const PlainShapes> shapes_;

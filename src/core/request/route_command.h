@@ -47,6 +47,11 @@ class RouteCommand {
   void keep();
   void reset();
   bool is_empty() const noexcept { return !request_ && !block_; }
+  /// Returns roughly how much memory this command and its buffers take.
+  std::size_t buffer_bytes() const {
+    return sizeof(*this) + bytes_.capacity() + next_bytes_.capacity() + names_.capacity() +
+           (words_.capacity() + next_words_.capacity()) * sizeof(std::string_view);
+  }
 
   /// This function and ask() require that the command is not empty.
   const redis::Command& command() const { return ask().command(); }

@@ -4,6 +4,7 @@
 
 #include "core/base/check.h"
 #include "core/base/line_end.h"
+#include "core/base/number_text.h"
 #include "core/protocol/memcache/reply_parser.h"
 #include "core/protocol/memcache/request.h"
 #include "core/protocol/memcache/token_walker.h"
@@ -93,6 +94,22 @@ bool fits(std::string_view line, ReplyCode code, std::string_view value) {
          value.ends_with(base::kLineEnd);
 }
 
+/// Returns the size of the reply that begins with `first`, if that announces a value. Reserving it
+/// saves copying the value again each time that the buffer grows.
+std::size_t expected_bytes(const call::ReplyPart& first) {
+  constexpr std::size_t kEndBytes = std::string_view("\r\nEND\r\n").size();
+  constexpr std::uint64_t kReservedBytesMax = std::uint64_t{1} << 20;
+  const std::string_view line = first.bytes.substr(0, first.bytes.find('\n') + 1);
+  memcache::ValueHeader header;
+  if (line.starts_with('$')) {
+    header.value_bytes = base::leading_number(line.substr(1));
+  } else if (!line.starts_with("VA") ||
+             !memcache::read_value_header(base::without_line_end(line), header)) {
+    return 0;
+  }
+  return line.size() + std::min(header.value_bytes, kReservedBytesMax) + kEndBytes;
+}
+
 }  // namespace
 
 void RouteReply::take(const call::ReplyPart& part, base::MemoryBudget* budget) {
@@ -134,6 +151,9 @@ void RouteReply::add_counted_part(const call::ReplyPart& part, base::MemoryBudge
       (is_redis_ && !is_whole && size > kRedisReplyBytesMax)) {
     close();
     return;
+  }
+  if (part.is_first && !is_whole) {
+    own_bytes_.reserve(expected_bytes(part));
   }
   is_own_ = !is_whole;
   bytes_ = is_whole ? part.bytes : own_bytes_.append(part.bytes);
@@ -180,12 +200,31 @@ void RouteReply::keep() {
 }
 
 void RouteReply::copy_from(const RouteReply& other) {
+  copy_facts(other);
+  bytes_ = own_bytes_.assign(other.bytes_);
+  is_own_ = true;
+}
+
+void RouteReply::copy_from(const RouteReply& other, char* place) {
+  copy_facts(other);
+  bytes_ = {place, other.bytes_.copy(place, other.bytes_.size())};
+  is_own_ = false;
+}
+
+void RouteReply::move_from(RouteReply& other) {
+  copy_facts(other);
+  other.keep();
+  own_bytes_.swap(other.own_bytes_);
+  bytes_ = own_bytes_;
+  is_own_ = true;
+}
+
+/// Copies everything but the bytes.
+void RouteReply::copy_facts(const RouteReply& other) {
   KVF_DCHECK(this != &other);
   elapsed = other.elapsed;
   answerer = other.answerer;
-  own_bytes_.assign(other.bytes_);
-  bytes_ = own_bytes_;
-  is_own_ = true;
+  lacked_room_ = other.lacked_room_;
   value_at_ = other.value_at_;
   value_bytes_ = other.value_bytes_;
   meta_at_ = other.meta_at_;

@@ -91,6 +91,10 @@ class RouteReply {
   void keep();
   /// Becomes a copy of `other` that owns its bytes.
   void copy_from(const RouteReply& other);
+  /// Becomes a copy of `other`. It copies the bytes to `place`, and borrows them there.
+  void copy_from(const RouteReply& other, char* place);
+  /// Takes the content and the buffer of `other`, which must be reset afterwards.
+  void move_from(RouteReply& other);
   void reset();
   /// Frees the bytes at once. The reply is unusable afterwards.
   void close();
@@ -130,6 +134,8 @@ class RouteReply {
   /// A failure of a memcached request has no bytes.
   std::string_view bytes() const;
 
+  /// Returns how much memory this reply's buffer takes.
+  std::size_t buffer_bytes() const { return own_bytes_.capacity(); }
   /// Whether the reply has failed because it did not fit in the memory limit.
   bool lacked_room() const { return lacked_room_ && failure_; }
 
@@ -140,6 +146,7 @@ class RouteReply {
 
  private:
   void classify();
+  void copy_facts(const RouteReply& other);
   void add_part(const call::ReplyPart& part, base::MemoryBudget* budget) {
     if (part.is_first && part.is_last && part.bytes.size() <= base::kChargeStepBytes) [[likely]] {
       bytes_ = part.bytes;

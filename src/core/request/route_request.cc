@@ -125,6 +125,14 @@ void RouteRequest::borrow(const RouteRequest& other) {
   }
 }
 
+void RouteRequest::copy_from(const RouteRequest& other) {
+  if (&other != this) {
+    reset();
+    borrow(other);
+    keep();
+  }
+}
+
 RouteCommand& RouteRequest::begin_command() {
   if (command_ == nullptr) {
     command_ = std::make_unique<RouteCommand>();
@@ -320,19 +328,21 @@ EditError RouteRequest::set_token(std::size_t number, std::string_view text) {
   if (at == std::string_view::npos) {
     return EditError::NoSuchToken;
   }
-  if (!text.empty()) {
-    return splice(at, token.size(), {text});
+  return replace_token(at, token.size(), {}, text);
+}
+
+/// As in memcached's proxy, one space separates the new token from the next, and none ends the
+/// line.
+EditError RouteRequest::replace_token(std::size_t at, std::size_t size, std::string_view letter,
+                                      std::string_view text) {
+  const std::string_view line = line_text();
+  const bool is_removed = letter.empty() && text.empty();
+  const std::size_t next = std::min(line.find_first_not_of(' ', at + size), line.size());
+  const bool is_last = next == line.size();
+  while (is_removed && is_last && at > 0 && line[at - 1] == ' ') {
+    --at;
   }
-  const std::string_view line = request_.line;
-  std::size_t begin = at;
-  std::size_t end = at + token.size();
-  while (begin > 0 && line[begin - 1] == ' ') {
-    --begin;
-  }
-  while (begin == 0 && line[end] == ' ') {
-    ++end;
-  }
-  return splice(begin, end - begin, {});
+  return splice(at, next - at, {letter, text, is_removed || is_last ? "" : " "});
 }
 
 EditError RouteRequest::trim_key_left(std::size_t count) {
@@ -374,18 +384,11 @@ EditError RouteRequest::replace_flag_token(char letter, std::string_view token) 
     return EditError::NotMeta;
   }
   std::string_view old;
-  std::size_t at = find_flag_token(letter, old);
+  const std::size_t at = find_flag_token(letter, old);
   if (at == std::string_view::npos) {
     return EditError::NoSuchToken;
   }
-  if (!token.empty()) {
-    return splice(at, old.size(), {token});
-  }
-  const std::size_t end = at + old.size();
-  while (request_.line[at - 1] == ' ') {  // The command precedes the flag, so this stops.
-    --at;
-  }
-  return splice(at, end - at, {});
+  return replace_token(at, old.size(), {}, token);
 }
 
 EditError RouteRequest::replace_flag(char letter, char new_letter, std::string_view text) {
@@ -397,7 +400,7 @@ EditError RouteRequest::replace_flag(char letter, char new_letter, std::string_v
   if (at == std::string_view::npos) {
     return EditError::NoSuchToken;
   }
-  return splice(at, old.size(), {{&new_letter, 1}, text});
+  return replace_token(at, old.size(), {&new_letter, 1}, text);
 }
 
 EditError RouteRequest::splice(std::size_t at, std::size_t removed, Pieces pieces) {

@@ -63,6 +63,8 @@ class RouteRequest final : public call::SharedRequest {
   void borrow(const RedisAsk& ask);
   /// The bytes of `other` must stay valid in the same way.
   void borrow(const RouteRequest& other);
+  /// Becomes a copy of `other`, which may be this request, and owns its bytes.
+  void copy_from(const RouteRequest& other);
   /// Becomes an empty Redis command, and returns it.
   RouteCommand& begin_command();
   /// Parses `line`, which ends in "\r\n", and copies it and `value`, which is empty or includes its
@@ -77,9 +79,15 @@ class RouteRequest final : public call::SharedRequest {
   void keep();
   void reset();
   bool is_empty() const;
+  /// Returns roughly how much memory this request's buffers take.
+  std::size_t buffer_bytes() const {
+    return own_bytes_.capacity() + wire_bytes_.capacity() +
+           (command_ == nullptr ? 0 : command_->buffer_bytes());
+  }
 
   /// Returns null for a memcached request.
-  RouteCommand* redis() const { return is_redis_ ? command_.get() : nullptr; }
+  RouteCommand* redis() { return is_redis_ ? command_.get() : nullptr; }
+  const RouteCommand* redis() const { return is_redis_ ? command_.get() : nullptr; }
   bool is_redis() const { return is_redis_; }
 
   /// Returns the request in its current form, with q and noreply intact.
@@ -100,12 +108,12 @@ class RouteRequest final : public call::SharedRequest {
   /// Returns all flags of a meta request as they appear on the line, without surrounding spaces.
   std::string_view flags_text() const;
   bool is_meta() const;
-  /// Returns whether the value is complete and has the length that the line announces.
+  /// Returns whether there is a line, and a complete value of the length that it announces.
   bool is_consistent() const;
 
   // Edits keep the order of tokens, and add new flags at the end.
 
-  /// Replaces a token; an empty text removes it with the blanks before it.
+  /// Replaces a token; an empty text removes it with its spaces.
   EditError set_token(std::size_t number, std::string_view text);
   /// These overwrite `count` bytes of the key with spaces, so that the line keeps its length.
   /// `count` must be below the key's length.
@@ -134,6 +142,8 @@ class RouteRequest final : public call::SharedRequest {
   /// Returns the part of a meta line after the key and, for ms, the length.
   std::string_view flags_tail() const;
   std::size_t find_flag_token(char letter, std::string_view& token) const;
+  EditError replace_token(std::size_t at, std::size_t size, std::string_view letter,
+                          std::string_view text);
   /// Replaces `removed` bytes of the line with `pieces`.
   EditError splice(std::size_t at, std::size_t removed, Pieces pieces);
   EditError replace_line(std::string_view line, const memcache::Request& head);

@@ -82,6 +82,7 @@ std::size_t check_kib(lua_State* lua, const char* error) {
 int set_vm_memory_limit(lua_State* lua) {
   settings_of(lua).vm_limits.vm_bytes_max =
       check_kib(lua, "vm_memory_limit must be kilobytes, 1 or more");
+  config_state_of(lua).apply_memory_limit();
   return 0;
 }
 int set_run_memory_limit(lua_State* lua) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "lua/generator.h"
 #include "lua/script_slot.h"
@@ -15,6 +16,7 @@ namespace kvferry::lua {
 using request::ResultClass;
 using request::RouteRequest;
 using route::WaitMode;
+using Waiting = ScriptSlot::Waiting;
 
 namespace {
 
@@ -46,8 +48,8 @@ std::uint32_t check_handle(lua_State* lua, const ScriptSlot& slot, int index, co
   return static_cast<std::uint32_t>(handle);
 }
 
-RouteRequest& check_sendable(lua_State* lua, int index) {
-  RouteRequest& request = check_request(lua, index);
+RouteRequest& check_sendable(lua_State* lua, ScriptSlot& slot) {
+  RouteRequest& request = slot.take_request_argument(lua);
   if (const request::RouteCommand* const command = request.redis()) {
     if (command->is_empty()) {
       raise(lua, "cannot queue a request without a command");
@@ -122,13 +124,13 @@ void check_can_enqueue(lua_State* lua, ScriptSlot& slot) {
 
 int enqueue(lua_State* lua) {
   ScriptSlot& slot = check_slot(lua);
-  RouteRequest& request = check_sendable(lua, 2);
+  RouteRequest& request = check_sendable(lua, slot);
   check_can_enqueue(lua, slot);
   if (lua_isnumber(lua, 3) != 0) {
     const std::uint32_t handle =
         check_handle(lua, slot, 3, "attempted to enqueue an invalid handle");
     check_once(lua, slot, request, handle);
-    slot.context().enqueue(handle, request);
+    slot.enqueue(lua, handle, request);
     return 0;
   }
   if (lua_istable(lua, 3) == 0) {
@@ -143,39 +145,36 @@ int enqueue(lua_State* lua) {
         check_handle(lua, slot, -1, "attempted to enqueue an invalid handle");
     lua_pop(lua, 1);
     check_once(lua, slot, request, handle);
-    slot.context().enqueue(handle, request);
+    slot.enqueue(lua, handle, request);
   }
   return 0;
 }
 
-/// Calls Context::wait_for(), which may run sub-functions and callbacks.
-bool wait_for(ScriptSlot& slot, std::uint32_t handle, std::optional<base::Micros> timeout) {
+/// Starts one of the context's waits, which may run sub-functions and callbacks. Returns true if it
+/// is already over. Otherwise the caller must yield, and `waiting` decides what resumes it.
+template <typename Start, typename... Arguments>
+bool wait(ScriptSlot& slot, Waiting waiting, Start start, Arguments&&... arguments) {
   const Vm::Pause pause(slot.state().vm());
-  return slot.context().wait_for(handle, timeout);
-}
-
-bool wait_until(ScriptSlot& slot, std::uint32_t count, WaitMode mode,
-                std::optional<base::Micros> timeout) {
-  const Vm::Pause pause(slot.state().vm());
-  return slot.context().wait_until(count, mode, timeout);
+  slot.keep_arrival();
+  const bool is_over = (slot.context().*start)(std::forward<Arguments>(arguments)...);
+  slot.set_waiting(is_over ? Waiting::None : waiting);
+  return is_over;
 }
 
 /// Sends the queued requests, and waits for `handle`. The script receives the result at once, or
 /// when its coroutine is resumed.
 int wait_on_handle(lua_State* lua, ScriptSlot& slot, std::uint32_t handle,
                    std::optional<base::Micros> timeout) {
-  slot.set_waiting(ScriptSlot::Waiting::Handle, handle);
-  if (wait_for(slot, handle, timeout)) {
-    slot.set_waiting(ScriptSlot::Waiting::None, 0);
-    slot.push_result(lua, handle);
-    return 1;
+  if (!wait(slot, Waiting::Handle, &route::Context::wait_for, handle, timeout)) {
+    return lua_yield(lua, 0);
   }
-  return lua_yield(lua, 0);
+  slot.push_result(lua, slot.context().ended_by());
+  return 1;
 }
 
 int enqueue_and_wait(lua_State* lua) {
   ScriptSlot& slot = check_slot(lua);
-  RouteRequest& request = check_sendable(lua, 2);
+  RouteRequest& request = check_sendable(lua, slot);
   check_can_enqueue(lua, slot);
   if (lua_isnumber(lua, 3) == 0) {
     return raise(lua, "invalid handle passed to enqueue_and_wait");
@@ -184,7 +183,7 @@ int enqueue_and_wait(lua_State* lua) {
   const std::optional<base::Micros> timeout = check_timeout(lua, 4);
   check_can_wait(lua, slot, "wait: cannot call while already in wait mode");
   check_once(lua, slot, request, handle);
-  slot.context().enqueue(handle, request);
+  slot.enqueue(lua, handle, request);
   return wait_on_handle(lua, slot, handle, timeout);
 }
 
@@ -219,10 +218,9 @@ int wait_cond(lua_State* lua) {
   }
   const std::optional<base::Micros> timeout = check_timeout(lua, 4);
   check_can_wait(lua, slot, "wait_cond: cannot call while already in wait mode");
-  slot.set_waiting(ScriptSlot::Waiting::Count, 0);
   const auto wanted = static_cast<std::uint32_t>(std::min<lua_Integer>(count, UINT32_MAX));
-  if (wait_until(slot, wanted, static_cast<WaitMode>(mode), timeout)) {
-    slot.set_waiting(ScriptSlot::Waiting::None, 0);
+  if (wait(slot, Waiting::Count, &route::Context::wait_until, wanted, static_cast<WaitMode>(mode),
+           timeout)) {
     lua_pushinteger(lua, slot.context().done());
     return 1;
   }
@@ -236,8 +234,7 @@ int sleep(lua_State* lua) {
     return raise(lua, "timeout argument to wait or sleep must be a number");
   }
   check_can_wait(lua, slot, "sleep: cannot call while already in wait mode");
-  slot.set_waiting(ScriptSlot::Waiting::Sleep, 0);
-  slot.context().sleep(*duration);
+  wait(slot, Waiting::Sleep, &route::Context::sleep, *duration);
   return lua_yield(lua, 0);
 }
 
@@ -420,7 +417,7 @@ constexpr luaL_Reg kContextMethods[] = {{"db", &database},
 }  // namespace
 
 int run_local(lua_State* lua) {
-  RouteRequest& request = check_request(lua, 1);
+  RouteRequest& request = check_request_to_send(lua, 1);
   const WorkerState& state = Vm::owner_of<WorkerState>(lua);
   ScriptSlot* slot = state.running_slot();
   if (slot == nullptr) {
@@ -431,18 +428,19 @@ int run_local(lua_State* lua) {
   }
   check_can_wait(lua, *slot, "wait: cannot call while already in wait mode");
   if (!request.is_redis() && !can_run_locally(request.command())) {
-    push_owned_reply(lua).assign("SERVER_ERROR bad request\r\n", {});
-    return 1;
+    push_box<request::RouteReply>(lua);
+    const auto edit = edit_reply(lua, -1);
+    edit.object.assign("SERVER_ERROR bad request\r\n", {});
+    return edit.done(lua, 1);
   }
-  const std::uint32_t handle = slot->local_handle();
-  slot->context().enqueue(handle, request);
-  slot->set_waiting(ScriptSlot::Waiting::Local, handle);
-  if (wait_for(*slot, handle, std::nullopt)) {
-    slot->set_waiting(ScriptSlot::Waiting::None, 0);
+  if (!wait(*slot, Waiting::Local, &route::Context::wait_alone, slot->local_handle(), request)) {
+    return lua_yield(lua, 0);
+  }
+  {
+    const Vm::Pause pause(slot->state().vm());  // An error would leave the handle in use.
     slot->push_local_result(lua);
-    return 1;
   }
-  return lua_yield(lua, 0);
+  return 1;
 }
 
 void define_context(lua_State* lua) {

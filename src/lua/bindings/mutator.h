@@ -97,6 +97,8 @@ class Mutator {
   /// Returns the arguments that the steps refer to. The caller fills them before each write().
   std::span<MutateArgument> arguments() { return arguments_; }
 
+  /// Returns whether write() could use the arguments.
+  bool fits_arguments() { return compose() != MutateResult::Unusable; }
   /// `request` must have no value. It may be one of the arguments.
   MutateResult write(request::RouteRequest& request);
   /// `reply` must be empty.

@@ -295,11 +295,22 @@ bool writes_redis(MutatorBox& box, resp::Version& version) {
   return is_for_redis;
 }
 
-int write_mutated_request(lua_State* lua, MutatorBox& box, RouteRequest& request) {
-  if (request.has_value()) {
-    return raise(lua, "mutator: request has already been rendered");
+/// Raises `error` for an object that is full. As in memcached's proxy, an argument that does not
+/// fit comes first, and makes the mutator return false.
+int refuse_rendered(lua_State* lua, MutatorBox& box, const char* error) {
+  resp::Version version = resp::Version::Two;
+  if (writes_redis(box, version) || box.mutator.fits_arguments()) {
+    return raise(lua, error);
   }
+  lua_pushboolean(lua, 0);
+  return 1;
+}
+
+int write_mutated_request(lua_State* lua, MutatorBox& box, RouteRequest& request) {
   read_arguments(lua, box.mutator);
+  if (request.has_value()) {
+    return refuse_rendered(lua, box, "mutator: request has already been rendered");
+  }
   resp::Version version = resp::Version::Two;
   switch (writes_redis(box, version) ? box.mutator.write_command(request)
                                      : box.mutator.write(request)) {
@@ -317,10 +328,10 @@ int write_mutated_request(lua_State* lua, MutatorBox& box, RouteRequest& request
 }
 
 int write_reply(lua_State* lua, MutatorBox& box, RouteReply& reply) {
-  if (!reply.is_empty() || reply.is_closed()) {
-    return raise(lua, "mutator: result has already been rendered");
-  }
   read_arguments(lua, box.mutator);
+  if (!reply.is_empty() || reply.is_closed()) {
+    return refuse_rendered(lua, box, "mutator: result has already been rendered");
+  }
   resp::Version version = resp::Version::Two;
   switch (writes_redis(box, version) ? box.mutator.write_redis(reply, version)
                                      : box.mutator.write(reply)) {
@@ -335,19 +346,20 @@ int write_reply(lua_State* lua, MutatorBox& box, RouteReply& reply) {
 }
 
 int mutate(lua_State* lua) {
-  constexpr const char* kWrongObject = "invalid argument to mutator object";
   auto* const box = static_cast<MutatorBox*>(box_at(lua, 1, kMutator));
   if (box == nullptr || box->is_over) {
     refuse_type(lua, 1, kMutator);
   }
-  if (box->writes_replies) {
-    RouteReply* const reply = reply_at(lua, kMutatorTarget);
-    return reply == nullptr ? luaL_argerror(lua, kMutatorTarget, kWrongObject)
-                            : write_reply(lua, *box, *reply);
+  if (box->writes_replies ? reply_at(lua, kMutatorTarget) == nullptr
+                          : request_at(lua, kMutatorTarget) == nullptr) {
+    return luaL_argerror(lua, kMutatorTarget, "invalid argument to mutator object");
   }
-  RouteRequest* const request = request_at(lua, kMutatorTarget);
-  return request == nullptr ? luaL_argerror(lua, kMutatorTarget, kWrongObject)
-                            : write_mutated_request(lua, *box, *request);
+  if (box->writes_replies) {
+    const auto edit = edit_reply(lua, kMutatorTarget);
+    return edit.done(lua, write_reply(lua, *box, edit.object));
+  }
+  const auto edit = edit_request(lua, kMutatorTarget);
+  return edit.done(lua, write_mutated_request(lua, *box, edit.object));
 }
 
 int destroy_mutator(lua_State* lua) {

@@ -63,18 +63,23 @@ std::vector<std::string_view>& begin_words(lua_State* lua) {
   return words;
 }
 
-void fill(RouteRequest& request, const std::vector<std::string_view>& words) {
+void fill(lua_State* lua, const Edit<RouteRequest>& edit,
+          const std::vector<std::string_view>& words) {
   // The command is given its client's context later, when it is sent.
-  request.begin_command().assign(words, {});
+  edit.object.begin_command().assign(words, {});
+  edit.done(lua, 0);
 }
 
 int build_redis_request(lua_State* lua) {
+  const int last = lua_gettop(lua);
+  const auto made = push_empty_request(lua);
   std::vector<std::string_view>& words = begin_words(lua);
-  append_rest(lua, 1, lua_gettop(lua), words);
+  append_rest(lua, 1, last, words);
   if (words.empty()) {
     return raise(lua, "mcp.resp_request: the command name is missing");
   }
-  fill(push_owned_request(lua), words);
+  fill(lua, made, words);
+  lua_settop(lua, last + 1);
   return 1;
 }
 
@@ -84,7 +89,7 @@ constexpr int kTarget = 1;
 constexpr int kFirstArgument = 2;
 
 int run_factory(lua_State* lua) {
-  RouteRequest& target = check_own_request(lua, kTarget);
+  const auto target = edit_own_request(lua, kTarget);
   const int last = lua_gettop(lua);
   int next = kFirstArgument;
   std::vector<std::string_view>& words = begin_words(lua);
@@ -111,7 +116,7 @@ int run_factory(lua_State* lua) {
   if (next <= last) {
     return raise(lua, "a command from mcp.resp_factory has too many arguments");
   }
-  fill(target, words);
+  fill(lua, target, words);
   return 0;
 }
 

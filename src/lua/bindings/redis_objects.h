@@ -68,7 +68,8 @@ std::string describe_command(const request::RouteCommand& command);
 
 const luaL_Reg* redis_request_methods();
 int redis_key(lua_State* lua, const request::RouteCommand& command);
-int redis_token(lua_State* lua, request::RouteCommand& command);
+int redis_token(lua_State* lua, const request::RouteCommand& command);
+int redis_set_token(lua_State* lua, request::RouteCommand& command);
 int redis_token_integer(lua_State* lua, const request::RouteCommand& command);
 /// Trims the first key, which must be longer than `left` + `right`.
 int redis_trim_key(lua_State* lua, request::RouteCommand& command, std::size_t left,

@@ -74,8 +74,8 @@ int push_word(lua_State* lua, std::string_view word) {
   return 1;
 }
 
-RouteCommand& check_command(lua_State* lua, const char* function) {
-  RouteCommand* const command = check_request(lua, 1).redis();
+RouteCommand& check_command(lua_State* lua, RouteRequest& request, const char* function) {
+  RouteCommand* const command = request.redis();
   if (command == nullptr) {
     raise_format(lua, kForRedis, function);
   }
@@ -188,12 +188,9 @@ int is_read(lua_State* lua) {
 
 int copy_to(lua_State* lua) {
   const RouteRequest& request = check_request(lua, 1);
-  RouteRequest& copy = check_own_request(lua, 2);
-  if (&copy != &request) {
-    copy.borrow(request);
-    copy.keep();
-  }
-  return 0;
+  const auto copy = edit_own_request(lua, 2);
+  copy.object.copy_from(request);
+  return copy.done(lua, 0);
 }
 
 // Methods for Redis only.
@@ -207,11 +204,10 @@ int class_of(lua_State* lua) {
   return 1;
 }
 
-int set_token(lua_State* lua) {
-  RouteRequest& request = check_request(lua, 1);
+int set_token(lua_State* lua, RouteRequest& request) {
   luaL_checkany(lua, 3);
   if (RouteCommand* const command = request.redis()) {
-    return redis_token(lua, *command);
+    return lua_isnil(lua, 3) ? redis_token(lua, *command) : redis_set_token(lua, *command);
   }
   const std::size_t place = check_place(lua, 2);
   if (request.set_token(place, check_text(lua, 3)) != request::EditError::None) {
@@ -220,8 +216,8 @@ int set_token(lua_State* lua) {
   return 0;
 }
 
-int add_token(lua_State* lua) {
-  RouteCommand& command = check_command(lua, "add_token");
+int add_token(lua_State* lua, RouteRequest& request) {
+  RouteCommand& command = check_command(lua, request, "add_token");
   std::vector<std::string_view>& words = Vm::owner_of<WorkerState>(lua).redis_scratch().words;
   words.clear();
   for (int i = 2; i <= lua_gettop(lua); ++i) {
@@ -231,8 +227,8 @@ int add_token(lua_State* lua) {
   return 0;
 }
 
-int insert_token(lua_State* lua) {
-  RouteCommand& command = check_command(lua, "insert_token");
+int insert_token(lua_State* lua, RouteRequest& request) {
+  RouteCommand& command = check_command(lua, request, "insert_token");
   const std::size_t place = check_place(lua, 2);
   const std::string_view word = check_text(lua, 3);
   if (place < 2 || place > command.words().size() + 1) {
@@ -242,8 +238,8 @@ int insert_token(lua_State* lua) {
   return 0;
 }
 
-int delete_token(lua_State* lua) {
-  RouteCommand& command = check_command(lua, "del_token");
+int delete_token(lua_State* lua, RouteRequest& request) {
+  RouteCommand& command = check_command(lua, request, "del_token");
   const std::size_t place = check_place(lua, 2);
   if (place < 2 || place > command.words().size()) {
     return raise(lua, "del_token: there is no such token");
@@ -252,8 +248,8 @@ int delete_token(lua_State* lua) {
   return 0;
 }
 
-int set_key(lua_State* lua) {
-  RouteCommand& command = check_command(lua, "set_key");
+int set_key(lua_State* lua, RouteRequest& request) {
+  RouteCommand& command = check_command(lua, request, "set_key");
   const std::string_view key = check_text(lua, 2);
   const lua_Integer number = luaL_optinteger(lua, 3, 1);
   const std::size_t place = number < 1 ? 0 : command.key_word(static_cast<std::size_t>(number) - 1);
@@ -264,8 +260,8 @@ int set_key(lua_State* lua) {
   return 0;
 }
 
-int prefix_key(lua_State* lua) {
-  RouteCommand& command = check_command(lua, "prefix_key");
+int prefix_key(lua_State* lua, RouteRequest& request) {
+  RouteCommand& command = check_command(lua, request, "prefix_key");
   if (!command.rename_keys({}, check_text(lua, 2))) {
     return raise_format(lua, kCannotEdit, "prefix_key");
   }
@@ -287,22 +283,32 @@ int block(lua_State* lua) {
     return 1;
   }
   // The script gets a copy, because the transaction itself cannot be edited.
-  RouteCommand& copy = push_owned_request(lua).begin_command();
+  const auto edit = push_empty_request(lua);
+  RouteCommand& copy = edit.object.begin_command();
   command->show_queued(static_cast<std::size_t>(number) - 1, copy);
   copy.keep();
-  return 1;
+  return edit.done(lua, 1);
 }
 
 constexpr luaL_Reg kRedisRequestMethods[] = {
-    {"add_token", add_token},   {"block", block},
-    {"class", class_of},        {"command_name", command_name},
-    {"copy_to", copy_to},       {"del_token", delete_token},
-    {"find_token", find_token}, {"insert_token", insert_token},
-    {"is_read", is_read},       {"is_write", is_write},
-    {"keytoken", key_token},    {"nblock", count_block},
-    {"nkeys", count_keys},      {"prefix_key", prefix_key},
-    {"proto", protocol},        {"set_key", set_key},
-    {"set_token", set_token},   {"token_len", token_length},
+    {"add_token", editing<add_token>},
+    {"block", block},
+    {"class", class_of},
+    {"command_name", command_name},
+    {"copy_to", copy_to},
+    {"del_token", editing<delete_token>},
+    {"find_token", find_token},
+    {"insert_token", editing<insert_token>},
+    {"is_read", is_read},
+    {"is_write", is_write},
+    {"keytoken", key_token},
+    {"nblock", count_block},
+    {"nkeys", count_keys},
+    {"prefix_key", editing<prefix_key>},
+    {"proto", protocol},
+    {"set_key", editing<set_key>},
+    {"set_token", editing<set_token>},
+    {"token_len", token_length},
     {nullptr, nullptr},
 };
 
@@ -323,11 +329,12 @@ int redis_key(lua_State* lua, const RouteCommand& command) {
   return 1;
 }
 
-int redis_token(lua_State* lua, RouteCommand& command) {
+int redis_token(lua_State* lua, const RouteCommand& command) {
+  return push_word(lua, word_at(command, check_place(lua, 2)));
+}
+
+int redis_set_token(lua_State* lua, RouteCommand& command) {
   const std::size_t place = check_place(lua, 2);
-  if (lua_isnoneornil(lua, 3) != 0) {
-    return push_word(lua, word_at(command, place));
-  }
   const std::string_view word = check_text(lua, 3);
   if (place == 0 || place > command.words().size()) {
     return raise(lua, "token(): there is no such token");

@@ -1,10 +1,8 @@
-#include <memory>
-
+// The methods of responses.
 #include "core/call/answerer.h"
+#include "core/protocol/memcache/token_walker.h"
 #include "lua/bindings/redis_objects.h"
-#include "lua/box_type.h"
 #include "lua/boxes.h"
-#include "lua/script_slot.h"
 #include "lua/stack.h"
 #include "lua/tickets.h"
 
@@ -12,33 +10,6 @@ namespace kvferry::lua {
 namespace {
 
 using request::RouteReply;
-
-// As with requests, only what must be destroyed has a finalizer.
-constexpr BoxType kShownReply{.name = kReplyType, .registry_name = kReplyType};
-constexpr BoxType kOwnedReply{.name = kReplyType, .registry_name = "mcp.response (owned)"};
-
-struct OwnedReply {
-  ReplyBox box;
-  RouteReply reply;
-};
-static_assert(alignof(OwnedReply) <= alignof(lua_Integer), "what Lua aligns userdata to");
-
-constexpr std::string_view kReplyIsOver =
-    "response: its request is over, it cannot be used any more";
-
-ReplyBox* reply_box_at(lua_State* lua, int index) {
-  return static_cast<ReplyBox*>(box_at(lua, index, kShownReply, kOwnedReply));
-}
-
-int destroy_reply(lua_State* lua) {
-  auto* const owned = static_cast<OwnedReply*>(box_at(lua, 1, kOwnedReply));
-  // A script can call the finalizer itself, and then go on using the object.
-  if (owned != nullptr && owned->box.reply != nullptr) {
-    owned->box.reply = nullptr;
-    owned->reply.~RouteReply();
-  }
-  return 0;
-}
 
 int ok(lua_State* lua) {
   lua_pushboolean(lua, check_reply(lua, 1).is_ok());
@@ -62,7 +33,13 @@ int value_length(lua_State* lua) {
 
 int line(lua_State* lua) {
   const RouteReply& reply = check_reply(lua, 1);
-  return push_text_or_nil(lua, reply.is_redis() ? text_of_reply(reply.bytes()) : reply.meta_line());
+  if (reply.is_redis()) {
+    return push_text_or_nil(lua, text_of_reply(reply.bytes()));
+  }
+  // For a VALUE line, memcached's proxy returns the key.
+  return push_text_or_nil(lua, reply.type() == request::AnswerType::Get
+                                   ? memcache::token_at(reply.bytes(), 1)
+                                   : reply.meta_line());
 }
 
 // These methods inspect Redis replies. They treat a memcached reply as an empty one.
@@ -124,9 +101,9 @@ int raw_string(lua_State* lua) {
 }
 
 int flag_blank(lua_State* lua) {
-  RouteReply& reply = check_reply(lua, 1);
-  lua_pushboolean(lua, reply.blank_flag(check_flag_letter(lua, 2)));
-  return 1;
+  const auto edit = edit_reply(lua, 1);
+  lua_pushboolean(lua, edit.object.blank_flag(check_flag_letter(lua, 2)));
+  return edit.done(lua, 1);
 }
 
 int backend_label(lua_State* lua) {
@@ -142,22 +119,13 @@ int elapsed(lua_State* lua) {
 /// Frees a reply. A to-be-closed variable may be closed after its request has ended, and then this
 /// does nothing.
 int close(lua_State* lua) {
-  if (lua_islightuserdata(lua, 1)) {
-    if (RouteReply* const reply = reply_at(lua, 1)) {
-      reply->close();
-    } else if (Ticket::at(lua, 1).is_foreign() || Ticket::at(lua, 1).is_request()) {
-      refuse_ticket(lua, 1, kReplyType);
-    }
+  const Ticket ticket = Ticket::at(lua, 1);
+  if (!ticket.is_foreign() && !ticket.is_request() && reply_at(lua, 1) == nullptr) {
     return 0;
   }
-  ReplyBox* const box = reply_box_at(lua, 1);
-  if (box == nullptr) {
-    refuse_type(lua, 1, kShownReply);
-  }
-  if (box->reply != nullptr) {
-    box->reply->close();
-  }
-  return 0;
+  const auto edit = edit_reply(lua, 1);
+  edit.object.close();
+  return edit.done(lua, 0);
 }
 
 constexpr luaL_Reg kReplyMethods[] = {
@@ -171,67 +139,12 @@ constexpr luaL_Reg kReplyMethods[] = {
     {"err", error},       {"backend", backend_label},
     {nullptr, nullptr},
 };
-constexpr luaL_Reg kShownReplyMetamethods[] = {
-    {"__close", close},
-    {nullptr, nullptr},
-};
-constexpr luaL_Reg kOwnedReplyMetamethods[] = {
-    {"__close", close},
-    {"__gc", destroy_reply},
-    {nullptr, nullptr},
-};
+constexpr luaL_Reg kReplyMetamethods[] = {{"__close", close}, {nullptr, nullptr}};
 
 }  // namespace
 
-ReplyBox* push_reply(lua_State* lua, RouteReply& reply) {
-  auto* const box =
-      std::construct_at(static_cast<ReplyBox*>(lua_newuserdatauv(lua, sizeof(ReplyBox), 0)));
-  box->reply = &reply;
-  set_box_type(lua, kShownReply);
-  return box;
-}
-
-RouteReply& push_owned_reply(lua_State* lua) {
-  auto* const owned =
-      std::construct_at(static_cast<OwnedReply*>(lua_newuserdatauv(lua, sizeof(OwnedReply), 0)));
-  owned->box = ReplyBox{.reply = &owned->reply, .is_owned = true};
-  set_box_type(lua, kOwnedReply);
-  return owned->reply;
-}
-
-RouteReply& check_reply(lua_State* lua, int index) {
-  if (lua_islightuserdata(lua, index)) [[likely]] {
-    if (RouteReply* const reply = reply_at(lua, index)) [[likely]] {
-      return *reply;
-    }
-    if (Ticket::at(lua, index).is_foreign() || Ticket::at(lua, index).is_request()) {
-      refuse_ticket(lua, index, kReplyType);
-    }
-    raise(lua, kReplyIsOver);
-  }
-  const ReplyBox* const box = reply_box_at(lua, index);
-  if (box == nullptr) {
-    refuse_type(lua, index, kShownReply);
-  }
-  if (box->reply == nullptr) {
-    raise(lua, kReplyIsOver);
-  }
-  return *box->reply;
-}
-
-RouteReply* reply_at(lua_State* lua, int index) {
-  if (lua_islightuserdata(lua, index)) [[likely]] {
-    const Ticket ticket = Ticket::at(lua, index);
-    ScriptSlot* const slot = ticket.is_request() ? nullptr : slot_of(lua, ticket);
-    return slot == nullptr ? nullptr : &slot->context().reply(ticket.handle());
-  }
-  const ReplyBox* const box = reply_box_at(lua, index);
-  return box == nullptr ? nullptr : box->reply;
-}
-
 void define_reply(lua_State* lua) {
-  define_box_type(lua, kShownReply, kReplyMethods, kShownReplyMetamethods);
-  define_box_type(lua, kOwnedReply, kReplyMethods, kOwnedReplyMetamethods);
+  define_box<RouteReply>(lua, kReplyMethods, kReplyMetamethods);
 }
 
 }  // namespace kvferry::lua

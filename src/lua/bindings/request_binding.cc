@@ -1,15 +1,12 @@
+// The methods of requests, and mcp.request.
 #include <cstdint>
-#include <memory>
 
 #include "core/protocol/memcache/number.h"
 #include "lua/bindings/constants.h"
 #include "lua/bindings/redis_objects.h"
-#include "lua/box_type.h"
 #include "lua/boxes.h"
 #include "lua/redis_cover.h"
-#include "lua/script_slot.h"
 #include "lua/stack.h"
-#include "lua/tickets.h"
 #include "lua/worker_state.h"
 
 namespace kvferry::lua {
@@ -21,25 +18,7 @@ using request::RouteCommand;
 using request::RouteReply;
 using request::RouteRequest;
 
-// Boxes of requests that live elsewhere have no finalizer, so that the collector need not keep them
-// for another cycle.
-constexpr BoxType kShownRequest{.name = kRequestType, .registry_name = kRequestType};
-constexpr BoxType kOwnedRequest{.name = kRequestType, .registry_name = "mcp.request (owned)"};
-
-/// The userdata that mcp.request() creates. Its line and value follow it in the same memory block,
-/// so that the garbage collector knows its full size.
-struct OwnedRequest {
-  RequestBox box;
-  RouteRequest request;
-};
-static_assert(alignof(OwnedRequest) <= alignof(lua_Integer), "what Lua aligns userdata to");
-
 constexpr const char* kLineEnd = "\r\n";
-constexpr std::string_view kRequestIsOver = "request is over: its object cannot be used any more";
-
-RequestBox* request_box_at(lua_State* lua, int index) {
-  return static_cast<RequestBox*>(box_at(lua, index, kShownRequest, kOwnedRequest));
-}
 
 /// Returns the optional value of mcp.request(): a string, or the value of a request or a reply.
 std::string_view check_value(lua_State* lua, int index) {
@@ -69,27 +48,13 @@ int make_request(lua_State* lua) {
   }
   const std::string_view value = check_value(lua, 2);
   const std::size_t size = line.size() + value.size();
-  void* const place = lua_newuserdatauv(lua, sizeof(OwnedRequest) + size, 0);
-  auto* const owned = std::construct_at(static_cast<OwnedRequest*>(place));
-  owned->box = RequestBox{.request = &owned->request, .is_owned = true};
-  set_box_type(lua, kOwnedRequest);
-  char* const bytes = static_cast<char*>(place) + sizeof(OwnedRequest);
-  line.copy(bytes, line.size());
-  value.copy(bytes + line.size(), value.size());
-  if (!owned->request.borrow_text({bytes, size}, line.size())) {
+  RequestBox& box = push_box<RouteRequest>(lua, size);
+  line.copy(box.extra(), line.size());
+  value.copy(box.extra() + line.size(), value.size());
+  if (!box.object.borrow_text({box.extra(), size}, line.size())) {
     return raise(lua, "failed to parse request");
   }
   return 1;
-}
-
-int destroy_request(lua_State* lua) {
-  auto* const owned = static_cast<OwnedRequest*>(box_at(lua, 1, kOwnedRequest));
-  // A script can call the finalizer itself, and then go on using the object.
-  if (owned != nullptr && owned->box.request != nullptr) {
-    owned->box.request = nullptr;
-    owned->request.~RouteRequest();
-  }
-  return 0;
 }
 
 int command(lua_State* lua) {
@@ -109,8 +74,7 @@ int key(lua_State* lua) {
   return 1;
 }
 
-int trim_key(lua_State* lua, bool is_left) {
-  RouteRequest& request = check_request(lua, 1);
+int trim_key(lua_State* lua, RouteRequest& request, bool is_left) {
   const lua_Integer count = luaL_checkinteger(lua, 2);
   if (count < 0 || static_cast<lua_Unsigned>(count) >= request.key().size()) {
     return raise_format(lua, "%ctrimkey cannot zero out key", is_left ? 'l' : 'r');
@@ -127,12 +91,12 @@ int trim_key(lua_State* lua, bool is_left) {
   return 0;
 }
 
-int trim_key_left(lua_State* lua) {
-  return trim_key(lua, true);
+int trim_key_left(lua_State* lua, RouteRequest& request) {
+  return trim_key(lua, request, true);
 }
 
-int trim_key_right(lua_State* lua) {
-  return trim_key(lua, false);
+int trim_key_right(lua_State* lua, RouteRequest& request) {
+  return trim_key(lua, request, false);
 }
 
 int raw_line(lua_State* lua) {
@@ -163,17 +127,11 @@ std::size_t check_token_number(lua_State* lua, int index) {
   return number < 0 ? 0 : static_cast<std::size_t>(number);
 }
 
-int token(lua_State* lua) {
-  RouteRequest& request = check_request(lua, 1);
+int replace_token(lua_State* lua, RouteRequest& request) {
   if (RouteCommand* const of_redis = request.redis()) {
-    return redis_token(lua, *of_redis);
+    return redis_set_token(lua, *of_redis);
   }
-  const std::size_t number = check_token_number(lua, 2);
-  if (lua_isnoneornil(lua, 3)) {
-    push_text_or_nil(lua, request.token(number));
-    return 1;
-  }
-  switch (request.set_token(number, check_text(lua, 3))) {
+  switch (request.set_token(check_token_number(lua, 2), check_text(lua, 3))) {
     case EditError::None:
       return 0;
     case EditError::NoSuchToken:
@@ -182,6 +140,17 @@ int token(lua_State* lua) {
     default:
       return raise(lua, "token(): request malformed after edit");
   }
+}
+
+int token(lua_State* lua) {
+  if (!lua_isnoneornil(lua, 3)) {
+    return editing<replace_token>(lua);
+  }
+  const RouteRequest& request = check_request(lua, 1);
+  if (const RouteCommand* const of_redis = request.redis()) {
+    return redis_token(lua, *of_redis);
+  }
+  return push_text_or_nil(lua, request.token(check_token_number(lua, 2)));
 }
 
 void push_integer_or_nil(lua_State* lua, std::string_view text) {
@@ -221,7 +190,7 @@ int push_found(lua_State* lua, bool is_found) {
 }
 
 int flag_token(lua_State* lua) {
-  RouteRequest& request = check_request(lua, 1);
+  const RouteRequest& request = check_request(lua, 1);
   const char letter = check_flag_letter(lua, 2);
   const bool is_edit = !lua_isnoneornil(lua, 3);
   const std::string_view new_token = is_edit ? check_text(lua, 3) : std::string_view();
@@ -235,10 +204,12 @@ int flag_token(lua_State* lua) {
     push_text(lua, found.text);
     results = 2;
   }
-  if (is_edit && request.replace_flag_token(letter, new_token) != EditError::None) {
-    return push_found(lua, false);
+  if (!is_edit) {
+    return results;
   }
-  return results;
+  const auto edit = edit_request(lua, 1);
+  const bool is_done = edit.object.replace_flag_token(letter, new_token) == EditError::None;
+  return edit.done(lua, is_done ? results : push_found(lua, false));
 }
 
 int flag_token_integer(lua_State* lua) {
@@ -254,13 +225,11 @@ int flag_token_integer(lua_State* lua) {
   return 2;
 }
 
-/// Returns the request in argument 1, and raises an error if it cannot have meta flags.
-RouteRequest& check_flagged(lua_State* lua) {
-  RouteRequest& request = check_request(lua, 1);
+/// Raises an error if `request` cannot have meta flags.
+void check_flagged(lua_State* lua, const RouteRequest& request) {
   if (request.is_redis()) {
     raise(lua, "request: Redis commands have no meta flags");
   }
-  return request;
 }
 
 /// Returns the token of a flag, which may be absent or a number.
@@ -284,31 +253,31 @@ EditError put_flag(RouteRequest& request, char old_letter, char letter, std::str
   return error == EditError::NoSuchToken ? request.add_flag(letter, text) : error;
 }
 
-int flag_add(lua_State* lua) {
-  RouteRequest& request = check_flagged(lua);
+int flag_add(lua_State* lua, RouteRequest& request) {
+  check_flagged(lua, request);
   const char letter = check_flag_letter(lua, 2);
   const std::string_view text = check_flag_text(lua, 3);
   return push_found(lua, !request.find_flag(letter).is_found &&
                              request.add_flag(letter, text) == EditError::None);
 }
 
-int flag_set(lua_State* lua) {
-  RouteRequest& request = check_flagged(lua);
+int flag_set(lua_State* lua, RouteRequest& request) {
+  check_flagged(lua, request);
   const char letter = check_flag_letter(lua, 2);
   const std::string_view text = check_flag_text(lua, 3);
   return push_found(lua, put_flag(request, letter, letter, text) == EditError::None);
 }
 
-int flag_replace(lua_State* lua) {
-  RouteRequest& request = check_flagged(lua);
+int flag_replace(lua_State* lua, RouteRequest& request) {
+  check_flagged(lua, request);
   const char old_letter = check_flag_letter(lua, 2);
   const char letter = check_flag_letter(lua, 3);
   const std::string_view text = check_flag_text(lua, 4);
   return push_found(lua, put_flag(request, old_letter, letter, text) == EditError::None);
 }
 
-int flag_delete(lua_State* lua) {
-  RouteRequest& request = check_flagged(lua);
+int flag_delete(lua_State* lua, RouteRequest& request) {
+  check_flagged(lua, request);
   const char letter = check_flag_letter(lua, 2);
   return push_found(lua, request.replace_flag_token(letter, "") == EditError::None);
 }
@@ -326,7 +295,7 @@ Match match(const RouteRequest& request, const RouteReply& reply) {
     return {.is_match = true};
   }
   if (reply.bytes().empty() || reply.type() == AnswerType::None ||
-      reply.type() == AnswerType::Bad) {
+      reply.type() == AnswerType::Bad || reply.type() == AnswerType::Error) {
     return {.reason = "failed to parse response"};
   }
   const FlagToken reply_key = reply.find_flag('k');
@@ -360,25 +329,26 @@ int match_reply(lua_State* lua) {
 }
 
 constexpr luaL_Reg kRequestMethods[] = {
-    {"command", command},           {"key", key},
-    {"ltrimkey", trim_key_left},    {"rtrimkey", trim_key_right},
-    {"raw_line", raw_line},         {"raw_value", raw_value},
-    {"ntokens", count_tokens},      {"token", token},
-    {"token_int", token_integer},   {"has_flag", has_flag},
-    {"flag_token", flag_token},     {"flag_token_int", flag_token_integer},
-    {"flag_add", flag_add},         {"flag_set", flag_set},
-    {"flag_replace", flag_replace}, {"flag_del", flag_delete},
-    {"match_res", match_reply},     {nullptr, nullptr},
-};
-constexpr luaL_Reg kShownRequestMetamethods[] = {
-    {"__tostring", raw_line},
+    {"command", command},
+    {"key", key},
+    {"ltrimkey", editing<trim_key_left>},
+    {"rtrimkey", editing<trim_key_right>},
+    {"raw_line", raw_line},
+    {"raw_value", raw_value},
+    {"ntokens", count_tokens},
+    {"token", token},
+    {"token_int", token_integer},
+    {"has_flag", has_flag},
+    {"flag_token", flag_token},
+    {"flag_token_int", flag_token_integer},
+    {"flag_add", editing<flag_add>},
+    {"flag_set", editing<flag_set>},
+    {"flag_replace", editing<flag_replace>},
+    {"flag_del", editing<flag_delete>},
+    {"match_res", match_reply},
     {nullptr, nullptr},
 };
-constexpr luaL_Reg kOwnedRequestMetamethods[] = {
-    {"__tostring", raw_line},
-    {"__gc", destroy_request},
-    {nullptr, nullptr},
-};
+constexpr luaL_Reg kRequestMetamethods[] = {{"__tostring", raw_line}, {nullptr, nullptr}};
 
 }  // namespace
 
@@ -393,61 +363,6 @@ char check_flag_letter(lua_State* lua, int index) {
   return letter.front();
 }
 
-RequestBox* push_request(lua_State* lua, RouteRequest& request) {
-  auto* const box =
-      std::construct_at(static_cast<RequestBox*>(lua_newuserdatauv(lua, sizeof(RequestBox), 0)));
-  box->request = &request;
-  set_box_type(lua, kShownRequest);
-  return box;
-}
-
-RouteRequest& check_request(lua_State* lua, int index) {
-  if (lua_islightuserdata(lua, index)) [[likely]] {
-    const Ticket ticket = Ticket::at(lua, index);
-    ScriptSlot* const slot = slot_of(lua, ticket);
-    if (slot != nullptr && ticket.is_request()) [[likely]] {
-      return slot->request();
-    }
-    if (ticket.is_foreign() || !ticket.is_request()) {
-      refuse_ticket(lua, index, kRequestType);
-    }
-    raise(lua, kRequestIsOver);
-  }
-  const RequestBox* const box = request_box_at(lua, index);
-  if (box == nullptr) {
-    refuse_type(lua, index, kShownRequest);
-  }
-  if (box->request == nullptr) {
-    raise(lua, kRequestIsOver);
-  }
-  return *box->request;
-}
-
-RouteRequest* request_at(lua_State* lua, int index) {
-  if (lua_islightuserdata(lua, index)) [[likely]] {
-    const Ticket ticket = Ticket::at(lua, index);
-    ScriptSlot* const slot = ticket.is_request() ? slot_of(lua, ticket) : nullptr;
-    return slot == nullptr ? nullptr : &slot->request();
-  }
-  const RequestBox* const box = request_box_at(lua, index);
-  return box == nullptr ? nullptr : box->request;
-}
-
-RouteRequest& push_owned_request(lua_State* lua) {
-  void* const place = lua_newuserdatauv(lua, sizeof(OwnedRequest), 0);
-  auto* const owned = std::construct_at(static_cast<OwnedRequest*>(place));
-  owned->box = RequestBox{.request = &owned->request, .is_owned = true};
-  set_box_type(lua, kOwnedRequest);
-  return owned->request;
-}
-
-RouteRequest& check_own_request(lua_State* lua, int index) {
-  if (lua_islightuserdata(lua, index)) {
-    raise(lua, "cannot overwrite a client's request; use rctx:request_new()");
-  }
-  return check_request(lua, index);
-}
-
 void push_request_line(lua_State* lua, const RouteRequest& request) {
   if (const RouteCommand* const command = request.redis()) {
     std::string& line = Vm::owner_of<WorkerState>(lua).redis_scratch().two;
@@ -459,11 +374,11 @@ void push_request_line(lua_State* lua, const RouteRequest& request) {
 }
 
 void define_request(lua_State* lua) {
-  define_box_type(lua, kShownRequest, kRequestMethods, kShownRequestMetamethods);
-  define_box_type(lua, kOwnedRequest, kRequestMethods, kOwnedRequestMetamethods);
-  for (const BoxType* const type : {&kShownRequest, &kOwnedRequest}) {
-    add_methods(lua, *type, redis_request_methods());
-  }
+  define_box<RouteRequest>(lua, kRequestMethods, kRequestMetamethods);
+  luaL_getmetatable(lua, kRequestType);
+  lua_getfield(lua, -1, "__index");
+  luaL_setfuncs(lua, redis_request_methods(), 0);
+  lua_pop(lua, 2);
   lua_pushcfunction(lua, make_request);
   lua_setfield(lua, -2, "request");
 }

@@ -103,7 +103,7 @@ void for_each_allocation(const std::function<bool(std::uint64_t n)>& fails) {
   EXPECT_GT(n, 1U) << "nothing was allocated";
 }
 
-class AllocationFailure : public testing::TestWithParam<Vm::Failing>, private ConfigHost {
+class AllocationFailure : public testing::TestWithParam<Heap::Failing>, private ConfigHost {
  protected:
   void SetUp() override {
     if (!kCanFailAllocations) {
@@ -160,7 +160,7 @@ class AllocationFailure : public testing::TestWithParam<Vm::Failing>, private Co
   static std::size_t settled_bytes(Vm& vm) {
     lua_gc(vm.main(), LUA_GCCOLLECT);
     lua_gc(vm.main(), LUA_GCCOLLECT);
-    return vm.used_bytes();
+    return vm.heap().used_bytes();
   }
 
   test::TempFolder folder_;
@@ -168,9 +168,9 @@ class AllocationFailure : public testing::TestWithParam<Vm::Failing>, private Co
 };
 
 INSTANTIATE_TEST_SUITE_P(Kinds, AllocationFailure,
-                         testing::Values(Vm::Failing::One, Vm::Failing::AllAfter),
+                         testing::Values(Heap::Failing::One, Heap::Failing::AllAfter),
                          [](const auto& each) {
-                           return each.param == Vm::Failing::One ? "One" : "AllAfter";
+                           return each.param == Heap::Failing::One ? "One" : "AllAfter";
                          });
 
 TEST_P(AllocationFailure, RefusesTheLoadOfAConfiguration) {
@@ -179,10 +179,10 @@ TEST_P(AllocationFailure, RefusesTheLoadOfAConfiguration) {
   expect_good_load(*config);
   const std::size_t before = settled_bytes(config->vm());
   for_each_allocation([&](std::uint64_t n) {
-    config->vm().fail_allocation_for_test(n, GetParam());
+    config->vm().heap().fail_allocation_for_test(n, GetParam());
     const base::Result<LoadedScripts> loaded = config->load(kStart);
-    const bool has_failed = config->vm().has_failed_for_test();
-    config->vm().fail_allocation_for_test(0);
+    const bool has_failed = config->vm().heap().has_failed_for_test();
+    config->vm().heap().fail_allocation_for_test(0);
     EXPECT_TRUE(loaded || has_failed) << loaded.error().text();
     if (loaded) {
       config->settle();
@@ -199,10 +199,10 @@ TEST_P(AllocationFailure, RefusesALoadOfAWorkerAndServesOnAsBefore) {
   ASSERT_TRUE(rig.load(kRoutes));
   const auto fail_all = [&] {
     for_each_allocation([&](std::uint64_t n) {
-      rig.state.vm().fail_allocation_for_test(n, GetParam());
+      rig.state.vm().heap().fail_allocation_for_test(n, GetParam());
       const base::Result<void> done = rig.prepare(kRoutes);
-      const bool has_failed = rig.state.vm().has_failed_for_test();
-      rig.state.vm().fail_allocation_for_test(0);
+      const bool has_failed = rig.state.vm().heap().has_failed_for_test();
+      rig.state.vm().heap().fail_allocation_for_test(0);
       EXPECT_TRUE(done || has_failed) << done.error().text();
       if (done) {
         rig.state.commit();
@@ -228,10 +228,10 @@ TEST_P(AllocationFailure, FailsTheRequestAndServesTheNext) {
   rig.user_counters = 2;
   ASSERT_TRUE(rig.load(kRoutes));
   for_each_allocation([&](std::uint64_t n) {
-    rig.state.vm().fail_allocation_for_test(n, GetParam());
+    rig.state.vm().heap().fail_allocation_for_test(n, GetParam());
     expect_answers(rig, true);
-    const bool has_failed = rig.state.vm().has_failed_for_test();
-    rig.state.vm().fail_allocation_for_test(0);
+    const bool has_failed = rig.state.vm().heap().has_failed_for_test();
+    rig.state.vm().heap().fail_allocation_for_test(0);
     expect_answers(rig, false);
     return has_failed;
   });
@@ -242,10 +242,10 @@ TEST_P(AllocationFailure, FailsTheRequestForWhichNoSlotCanBeMade) {
     WorkerRig rig;
     EXPECT_TRUE(rig.load(kRoutes));
     const test::Outcome& first = rig.send("mg key v\r\n");
-    rig.state.vm().fail_allocation_for_test(n, GetParam());
+    rig.state.vm().heap().fail_allocation_for_test(n, GetParam());
     const test::Outcome& second = rig.send("mg key v\r\n");
-    const bool has_failed = rig.state.vm().has_failed_for_test();
-    rig.state.vm().fail_allocation_for_test(0);
+    const bool has_failed = rig.state.vm().heap().has_failed_for_test();
+    rig.state.vm().heap().fail_allocation_for_test(0);
     answer_all(rig);
     EXPECT_EQ(first.bytes, "HD t5\r\n");
     EXPECT_TRUE(second.is_done);

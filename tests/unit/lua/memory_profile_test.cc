@@ -25,11 +25,11 @@ TEST(MemoryProfile, CountsByKindSinceTheLastLine) {
 
 TEST(MemoryProfile, AStateReportsWhatItsScriptsMake) {
   Vm vm(VmLimits{}, nullptr);
-  EXPECT_EQ(vm.take_profile_line(), "");
-  vm.profile_memory("config");
+  EXPECT_EQ(vm.heap().take_profile_line(), "");
+  vm.heap().profile("config");
   ASSERT_EQ(luaL_dostring(vm.main(), "t = {} for i = 1, 100 do t[i] = {i .. 'long enough'} end"),
             0);
-  const std::string line = vm.take_profile_line();
+  const std::string line = vm.heap().take_profile_line();
   EXPECT_EQ(line.rfind("MEMPROF[config]: ", 0), 0U) << line;
   constexpr std::string_view kTables = " table[";
   const std::size_t place = line.find(kTables);

@@ -7,6 +7,7 @@
 
 #include <lua.hpp>
 
+#include "lua/boxes.h"
 #include "lua/stack.h"
 
 namespace kvferry::lua {
@@ -54,6 +55,15 @@ class PlainState {
     std::string results = run(code);
     countdown_ = 0;
     return results;
+  }
+
+  /// Puts a new box into the global `name`, and returns its object.
+  template <typename Object>
+  Object& define_box(const char* name) const {
+    Box<Object>& box = push_box<Object>(lua);
+    add_finalizer(lua, -1, box);
+    lua_setglobal(lua, name);
+    return box.object;
   }
 
   lua_State* const lua;

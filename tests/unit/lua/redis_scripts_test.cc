@@ -332,7 +332,7 @@ TEST_F(RedisScriptsTest, EveryAllocationMayFail) {
   int failed = 0;
   int served = 0;
   for (std::uint64_t n = 1; n <= 300 && served < 3; ++n) {
-    rig_.state.vm().fail_allocation_for_test(n);
+    rig_.state.vm().heap().fail_allocation_for_test(n);
     const test::Outcome& outcome = rig_.ask("get key");
     if (!outcome.is_done) {
       rig_.redis_pools["r"].answer(bulk("a value that takes an allocation"));
@@ -341,7 +341,7 @@ TEST_F(RedisScriptsTest, EveryAllocationMayFail) {
     served += outcome.bytes.starts_with('$') ? 1 : 0;
     failed += outcome.bytes.starts_with("-ERR kvferry: ") ? 1 : 0;
     EXPECT_EQ(rig_.stats.active.get(), 0U) << n;
-    rig_.state.vm().fail_allocation_for_test(0);
+    rig_.state.vm().heap().fail_allocation_for_test(0);
   }
   EXPECT_GT(failed, 0) << "the test must reach allocations of the script";
   EXPECT_EQ(served, 3);

@@ -127,6 +127,27 @@ TEST_F(TicketsTest, AReplyThatIsKeptCannotBeReturned) {
   EXPECT_EQ(rig_.send("mg a\r\n").bytes, "SERVER_ERROR bad response\r\n");
 }
 
+TEST_F(TicketsTest, EveryMethodRefusesWhatIsOver) {
+  load(R"(
+    if not kept then
+      kept = { req, rctx:enqueue_and_wait(req, h) }
+      return "HD\r\n"
+    end
+    local request, reply, refused = kept[1], kept[2], 0
+    for name, method in pairs(getmetatable(request).__index) do
+      local _, of_request = pcall(method, request, 1, 1, 1)
+      local _, of_reply = pcall(method, reply, 1, 1, 1)
+      assert(name == "close" or (of_request .. of_reply):find("request is over"), name)
+      refused = refused + 1
+    end
+    reply:close()
+    assert(not pcall(tostring, request))
+    assert(not pcall(mcp.req_mutator_new({ t = "cmdset", cmd = "mn" }), request))
+    return refused > 40 and "all\r\n")");
+  rig_.send("mg a\r\n");
+  EXPECT_EQ(rig_.send("mg a\r\n").bytes, "all\r\n") << last_error();
+}
+
 TEST_F(TicketsTest, ObjectsOfARequestUnderWayServeOthers) {
   load(R"(
     if req:key() == "read" then return kept:key() .. "\r\n" end
@@ -196,11 +217,11 @@ TEST_F(TicketsTest, CallbacksGetThemAlsoAfterTheAnswer) {
 TEST_F(TicketsTest, RequestsLeaveNoGarbage) {
   load("local res = rctx:enqueue_and_wait(req, h) if res:hit() then return res end");
   rig_.send("mg a\r\n");
-  const std::size_t before = rig_.state.vm().used_bytes();
+  const std::size_t before = rig_.state.vm().heap().used_bytes();
   for (int i = 0; i < 100; ++i) {
     ASSERT_EQ(rig_.send("mg a\r\n").bytes, "HD t5\r\n");
   }
-  EXPECT_EQ(rig_.state.vm().used_bytes(), before);
+  EXPECT_EQ(rig_.state.vm().heap().used_bytes(), before);
 }
 
 TEST_F(TicketsTest, AGeneratorHasAsManyHandlesAsTicketsCanName) {

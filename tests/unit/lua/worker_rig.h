@@ -16,20 +16,22 @@ namespace kvferry::lua {
 /// Stands for the embedded store, with one fake for each protocol.
 class FakeStore final : public route::RoutingTarget {
  public:
-  FakeStore(call::Target& memcache, call::Target& redis) : memcache_(memcache), redis_(redis) {}
+  FakeStore(call::Target& of_memcached, call::Target& redis)
+      : for_memcached(&of_memcached), redis_(redis) {}
 
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override {
-    memcache_.send(call, request);
+    for_memcached->send(call, request);
   }
   void serve(call::Call& call, const request::RedisAsk& ask) override { ask.send(call, redis_); }
+
+  call::Target* for_memcached;
 
  private:
   call::Target* next_target(const redis::Command& /*command*/, std::string_view /*key*/) override {
     return &redis_;
   }
 
-  call::Target& memcache_;
   call::Target& redis_;
 };
 

@@ -80,13 +80,14 @@ TEST_F(WorkerStateTest, TheSlotsAndGarbageOfABurstGoWhileItIsIdle) {
   for (int i = 0; i < kBurst; ++i) {
     rig_.pools["a"].answer("EN\r\n");
   }
-  const std::size_t peak_bytes = rig_.state.vm().used_bytes();
+  const std::size_t peak_bytes = rig_.state.vm().heap().used_bytes();
   for (int period = 0; period < 5; ++period) {
     rig_.state.keep_house();
+    rig_.rig.run_turns(100);
     base::trim_object_pools();
   }
   EXPECT_EQ(slots(), static_cast<std::int64_t>(base::kFreeObjectsKept));
-  EXPECT_LT(rig_.state.vm().used_bytes(), peak_bytes / 5);
+  EXPECT_LT(rig_.state.vm().heap().used_bytes(), peak_bytes / 5);
   rig_.pools["a"].answer_at_once = "HD\r\n";
   EXPECT_EQ(rig_.send("mg key v\r\n").bytes, "HD\r\n");
 }
@@ -96,7 +97,7 @@ TEST_F(WorkerStateTest, AReplacedFunctionLivesUntilItsLastSlotIsDestroyed) {
   const auto bytes_after_collections = [this] {
     lua_gc(rig_.state.main(), LUA_GCCOLLECT);  // The first only runs the finalizers.
     lua_gc(rig_.state.main(), LUA_GCCOLLECT);
-    return rig_.state.vm().used_bytes();
+    return rig_.state.vm().heap().used_bytes();
   };
   load("local ballast = string.rep('x', " + std::to_string(kBallastBytes) + ")" +
        route("rctx:enqueue_and_wait(req, a) return ballast and 'HD\\r\\n'"));
@@ -145,7 +146,7 @@ TEST_F(WorkerStateTest, EachNthAllocationOfRequestsMayFailAndLoadsDoNot) {
   if (!kCanFailAllocations) {
     GTEST_SKIP() << "only a debug build can make allocations fail; ./test --all has one";
   }
-  rig_.state.vm().fail_allocation_for_test(16, Vm::Failing::Each);
+  rig_.state.vm().heap().fail_allocation_for_test(16, Heap::Failing::Each);
   load(route("return 'HD s' .. #req:key() .. '\\r\\n'"));
   int failed = 0;
   for (int i = 0; i < 30; ++i) {
@@ -168,7 +169,7 @@ TEST_F(WorkerStateTest, EveryAllocationMayFail) {
   int failed = 0;
   int served = 0;
   for (std::uint64_t n = 1; n <= 200 && served < 3; ++n) {
-    rig_.state.vm().fail_allocation_for_test(n);
+    rig_.state.vm().heap().fail_allocation_for_test(n);
     const test::Outcome& outcome = rig_.send("mg key v t\r\n");
     if (!outcome.is_done) {
       rig_.pools["a"].answer("HD t5\r\n");
@@ -177,7 +178,7 @@ TEST_F(WorkerStateTest, EveryAllocationMayFail) {
     served += outcome.bytes == "HD t5\r\n" ? 1 : 0;
     failed += outcome.bytes.starts_with("SERVER_ERROR lua") ? 1 : 0;
     EXPECT_EQ(rig_.stats.active.get(), 0U) << n;
-    rig_.state.vm().fail_allocation_for_test(0);
+    rig_.state.vm().heap().fail_allocation_for_test(0);
   }
   EXPECT_GT(failed, 0) << "the test must reach allocations of the script";
   EXPECT_EQ(served, 3);
@@ -252,6 +253,7 @@ TEST_F(WorkerStateTest, MemoryIsFlatOverEqualLoads) {
       rig_.send("mg key v\r\n");
       rig_.pools["a"].answer("HD\r\n");
     }
+    rig_.rig.run_turns(100);
     rig_.state.keep_house();
     return rig_.stats.memory_bytes.get();
   };

@@ -230,7 +230,7 @@ TEST(RouteRequest, KeepsTheValueBehindAnEditedLine) {
 TEST(RouteRequest, RemovesTokensWithTheirBlanks) {
   Borrowed client("mg  foo   v  t \r\n");
   EXPECT_EQ(client.request.set_token(3, ""), EditError::None);
-  EXPECT_EQ(client.request.line_text(), "mg  foo  t ");
+  EXPECT_EQ(client.request.line_text(), "mg  foo   t ");
   Borrowed first("mg get k\r\n");
   EXPECT_EQ(first.request.set_token(1, ""), EditError::None);
   EXPECT_EQ(first.request.line_text(), "get k");

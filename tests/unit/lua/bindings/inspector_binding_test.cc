@@ -15,13 +15,9 @@ struct Scripted {
   }
   std::string run(std::string_view code) { return state.run(code); }
   void answer(std::string_view line) {
-    reply.reset();
-    ASSERT_TRUE(reply.assign(line, "")) << line;
-    push_reply(state.lua, reply);
-    lua_setglobal(state.lua, "res");
+    ASSERT_TRUE(state.define_box<request::RouteReply>("res").assign(line, "")) << line;
   }
 
-  request::RouteReply reply;
   PlainState state;
 };
 

@@ -9,10 +9,6 @@ namespace {
 /// A state with the empty objects `dst` (a request) and `res` (a reply).
 struct Scripted {
   Scripted() : state(define_request, define_reply, define_mutators) {
-    request_box = push_request(state.lua, request);
-    lua_setglobal(state.lua, "dst");
-    push_reply(state.lua, reply);
-    lua_setglobal(state.lua, "res");
     run("function req(line, value) return mcp.request(line .. '\\r\\n', value) end");
   }
   std::string run(std::string_view code) { return state.run(code); }
@@ -30,10 +26,9 @@ struct Scripted {
     return std::string(reply.bytes());
   }
 
-  request::RouteRequest request;
-  request::RouteReply reply;
   PlainState state;
-  RequestBox* request_box = nullptr;
+  request::RouteRequest& request = state.define_box<request::RouteRequest>("dst");
+  request::RouteReply& reply = state.define_box<request::RouteReply>("res");
 };
 
 TEST(MutatorBinding, WritesRequests) {
@@ -183,8 +178,6 @@ TEST(MutatorBinding, RefusesOtherObjects) {
         << call;
   }
   EXPECT_EQ(script.run("getmetatable(mut).__call(5, dst)").substr(0, 19), "error: bad argument");
-  script.request_box->request = nullptr;
-  EXPECT_NE(script.run("mut(dst)").find("invalid argument to mutator object"), std::string::npos);
   EXPECT_EQ(script.run("local gc = getmetatable(mut).__gc gc(mut) gc(mut) mut(req('mg k'))")
                 .substr(0, 19),
             "error: bad argument");

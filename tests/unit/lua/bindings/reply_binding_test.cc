@@ -11,14 +11,11 @@ struct Scripted {
   explicit Scripted(std::string_view line, std::string_view value = {})
       : state(define_request, define_reply) {
     EXPECT_TRUE(reply.assign(line, value)) << line;
-    box = push_reply(state.lua, reply);
-    lua_setglobal(state.lua, "res");
   }
   std::string run(std::string_view code) { return state.run(code); }
 
-  request::RouteReply reply;
   PlainState state;
-  ReplyBox* box = nullptr;
+  request::RouteReply& reply = state.define_box<request::RouteReply>("res");
 };
 
 constexpr const char* kReadAll =
@@ -71,24 +68,6 @@ TEST(ReplyBinding, FreesItsBytesWhenClosed) {
   EXPECT_TRUE(variable.reply.is_closed());
 }
 
-TEST(ReplyBinding, CutsOffWhatIsOver) {
-  Scripted script("HD t1\r\n");
-  push_owned_reply(script.state.lua).copy_from(script.reply);
-  lua_setglobal(script.state.lua, "kept");
-  EXPECT_EQ(script.run("return kept:line()"), "t1");
-  script.run("getmetatable(kept).__gc(kept)");
-  script.box->reply = nullptr;
-  for (const char* const object : {"res", "kept"}) {
-    for (const char* const call : {"ok()", "hit()", "code()", "vlen()", "line()", "raw_string()",
-                                   "flag_blank('t')", "elapsed()"}) {
-      EXPECT_EQ(script.run(std::string(object) + ":" + call).substr(0, 36),
-                "error: response: its request is over")
-          << call;
-    }
-    EXPECT_EQ(script.run(std::string(object) + ":close()"), "") << "there is nothing to free";
-  }
-}
-
 TEST(ReplyBinding, RefusesOtherObjects) {
   Scripted script("HD t1\r\n");
   script.run("req = mcp.request('mg k\\r\\n')");
@@ -107,7 +86,7 @@ TEST(ReplyBinding, FindsRepliesAmongOtherValues) {
   EXPECT_EQ(reply_at(state.lua, -1), nullptr);
   EXPECT_EQ(reply_at(state.lua, 7), nullptr);
   EXPECT_EQ(request_at(state.lua, -1), nullptr);
-  request::RouteReply& owned = push_owned_reply(state.lua);
+  request::RouteReply& owned = push_box<request::RouteReply>(state.lua).object;
   EXPECT_EQ(reply_at(state.lua, -1), &owned);
   EXPECT_EQ(request_at(state.lua, -1), nullptr);
   lua_settop(state.lua, 0);

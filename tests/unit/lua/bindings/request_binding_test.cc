@@ -15,23 +15,16 @@ struct Scripted {
     memcache::RequestParser parser{memcache::ParserLimits{}};
     const auto parsed = parser.parse(bytes);
     EXPECT_TRUE(parsed.is_done()) << bytes;
-    request.borrow(parsed.value());
-    box = push_request(state.lua, request);
-    lua_setglobal(state.lua, "req");
+    state.define_box<request::RouteRequest>("req").borrow(parsed.value());
   }
   /// Puts an answer into the global `res`.
   void answer(std::string_view line, std::string_view value = {}) {
-    ASSERT_TRUE(reply.assign(line, value)) << line;
-    push_reply(state.lua, reply);
-    lua_setglobal(state.lua, "res");
+    ASSERT_TRUE(state.define_box<request::RouteReply>("res").assign(line, value)) << line;
   }
   std::string run(std::string_view code) { return state.run(code); }
 
   std::string bytes;
-  request::RouteRequest request;
-  request::RouteReply reply;
   PlainState state;
-  RequestBox* box = nullptr;
 };
 
 TEST(RequestBinding, ReadsARequest) {
@@ -216,26 +209,16 @@ TEST(RequestBinding, TellsTheCollectorWhatAValueTakes) {
             "true");
 }
 
-TEST(RequestBinding, CutsOffWhatIsOver) {
+TEST(RequestBinding, IsEmptyForAFinalizerThatRunsAfterItsOwn) {
   Scripted client("mg foo v\r\n");
-  client.answer("HD\r\n");
-  client.run("kept = mcp.request('mg made\\r\\n') getmetatable(kept).__gc(kept)");
-  client.box->request = nullptr;
-  for (const char* const object : {"req", "kept"}) {
-    for (const char* const call :
-         {"command()", "key()", "ltrimkey(1)", "rtrimkey(1)", "raw_line()", "raw_value()",
-          "ntokens()", "token(1)", "token(1, 'x')", "token_int(1)", "has_flag('v')",
-          "flag_token('v')", "flag_token_int('v')", "flag_add('v')", "flag_set('v')",
-          "flag_replace('v', 't')", "flag_del('v')", "match_res(res)"}) {
-      EXPECT_EQ(client.run(std::string(object) + ":" + call).substr(0, 23),
-                "error: request is over:")
-          << call;
-    }
-    EXPECT_EQ(client.run(std::string("tostring(") + object + ")").substr(0, 23),
-              "error: request is over:");
-    lua_getglobal(client.state.lua, object);
-    EXPECT_EQ(request_at(client.state.lua, -1), nullptr);
-  }
+  EXPECT_EQ(client.run(R"(
+    local holder = setmetatable({}, { __gc = function(self) revived = self.request end })
+    holder.request = mcp.request("mg made\r\n")
+    holder.request:flag_add("v")
+    holder = nil
+    collectgarbage()
+    return revived:raw_line(), revived:flag_add("t"), getmetatable(revived).__gc)"),
+            " false nil");
 }
 
 TEST(RequestBinding, RefusesOtherObjects) {
@@ -269,7 +252,7 @@ TEST(RequestBinding, TellsWhetherAReplyIsAnAnswerToIt) {
       {"mg foo k\r\n", "HD k\r\n", "false key in response does not match request key"},
       {"mg foo O1\r\n", "HD O1\r\n", "true nil"},
       {"mg foo O1\r\n", "HD\r\n", "false opaque in request but not in response"},
-      {"mg foo O1\r\n", "SERVER_ERROR x\r\n", "false opaque in request but not in response"},
+      {"mg foo O1\r\n", "SERVER_ERROR x\r\n", "false failed to parse response"},
       {"mg foo O1\r\n", "HD O2\r\n", "false request opaque does not match response opaque"},
       {"mg foo O1\r\n", "HD O\r\n", "false request opaque does not match response opaque"},
       {"mg foo k O1\r\n", "HD kfoo\r\n", "false opaque in request but not in response"},
@@ -287,7 +270,7 @@ TEST(RequestBinding, TellsWhetherAReplyIsAnAnswerToIt) {
   }
   Scripted client("mg foo O1\r\n");
   client.answer("HD\r\n");
-  client.reply.fail();
+  client.state.define_box<request::RouteReply>("res").fail();
   EXPECT_EQ(client.run("return req:match_res(res)"), "false failed to parse response");
 }
 
