@@ -46,7 +46,6 @@ COMMON = {
                  (2, "if @outcome then return @verdict end"), "if @outcome then return t:resume(@verdict) end"],
     "outcome": ["res:hit()", "res:ok()", "not res:hit()"],
     "verdict": ["for_callback(t, res, mcp.WAIT_GOOD)", "for_callback(t, res, mcp.WAIT_OK)", "mcp.WAIT_ANY"],
-    "bytes": ["for_bytes(t.id, res)"],
     "size": [(5, "10"), "3000", "70000"],
 }
 
@@ -62,6 +61,7 @@ MEMCACHED = {
     "request_reader": ["req:has_flag('v')", "kept:flag_token('O')", "kept:flag_token_int('O')", "req:token_int(3)",
                        "req:token(key_token(req))", "inspect_request(@held)", "rctx:tls_peer_cn()"],
     "response_reader": ["req:match_res(@bytes)", "pcall_values(inspect_response, @bytes)", "res:elapsed() >= 0"],
+    "bytes": ["for_bytes(t.id, res)"],
     "constant": [r"'SERVER_ERROR drawn\r\n'"],
     "built": ["filled(res, write_miss, answer, req)", "filled(res, write_error, answer)",
               r"filled(res, write_hit, for_building(t.id, answer), 'built\r\n', t.id)",
