@@ -32,16 +32,21 @@ inline void set_box_type(lua_State* lua, const BoxType& type) {
   lua_setmetatable(lua, -2);
 }
 
-/// Returns the userdata at `index` if it has `type`, and otherwise null. It never raises.
-inline void* box_at(lua_State* lua, int index, const BoxType& type) {
-  void* const box = lua_touserdata(lua, index);
-  if (box == nullptr || lua_getmetatable(lua, index) == 0) {
-    return nullptr;
+/// Returns whether the value at `index` has the metatable of `type`. It never raises.
+inline bool has_box_type(lua_State* lua, int index, const BoxType& type) {
+  if (lua_getmetatable(lua, index) == 0) {
+    return false;
   }
   lua_rawgetp(lua, LUA_REGISTRYINDEX, &type);
   const bool is_one = lua_rawequal(lua, -1, -2) != 0;
   lua_pop(lua, 2);
-  return is_one ? box : nullptr;
+  return is_one;
+}
+
+/// Returns the userdata at `index` if it has `type`, and otherwise null. It never raises.
+inline void* box_at(lua_State* lua, int index, const BoxType& type) {
+  void* const box = lua_touserdata(lua, index);
+  return box != nullptr && has_box_type(lua, index, type) ? box : nullptr;
 }
 
 /// Raises Lua's own error for an argument of another type.

@@ -50,17 +50,24 @@ struct FoundObject {
 
 template <typename Object>
 [[gnu::always_inline]] inline FoundObject<Object> find_object(lua_State* lua, int index) {
-  const Ticket ticket = Ticket::at(lua, index);
+  void* const userdata = lua_touserdata(lua, index);
+  const Ticket ticket = Ticket::of(userdata);
   if (ticket.is_foreign()) {
-    auto* const box = static_cast<Box<Object>*>(box_at(lua, index, BoxKind<Object>::kType));
-    return {.object = box == nullptr ? nullptr : &box->object, .box = box};
+    if (userdata == nullptr || !has_box_type(lua, index, BoxKind<Object>::kType)) {
+      return {};
+    }
+    auto* const box = static_cast<Box<Object>*>(userdata);
+    return {.object = &box->object, .box = box};
   }
   ScriptSlot* const slot = BoxKind<Object>::fits(ticket) ? slot_of(lua, ticket) : nullptr;
   return {.object = slot == nullptr ? nullptr : &BoxKind<Object>::in(*slot, ticket)};
 }
 
 template <typename Object>
-[[noreturn]] void refuse_object(lua_State* lua, int index) {
+[[noreturn]] void refuse_object(lua_State* lua, int index, const char* refusal) {
+  if (refusal != nullptr) {
+    luaL_argerror(lua, index, refusal);
+  }
   if (!lua_islightuserdata(lua, index)) {
     refuse_type(lua, index, BoxKind<Object>::kType);
   }
@@ -72,17 +79,18 @@ template <typename Object>
 }
 
 template <typename Object>
-[[gnu::always_inline]] inline FoundObject<Object> check_object(lua_State* lua, int index) {
+[[gnu::always_inline]] inline FoundObject<Object> check_object(lua_State* lua, int index,
+                                                               const char* refusal = nullptr) {
   const FoundObject<Object> found = find_object<Object>(lua, index);
   if (found.object == nullptr) [[unlikely]] {
-    refuse_object<Object>(lua, index);
+    refuse_object<Object>(lua, index, refusal);
   }
   return found;
 }
 
 template <typename Object>
-Edit<Object> edit_object(lua_State* lua, int index) {
-  const FoundObject<Object> found = check_object<Object>(lua, index);
+Edit<Object> edit_object(lua_State* lua, int index, const char* refusal) {
+  const FoundObject<Object> found = check_object<Object>(lua, index, refusal);
   if (found.box != nullptr && !found.box->has_finalizer) {
     add_finalizer(lua, index, *found.box);
   }
@@ -161,12 +169,12 @@ template void add_finalizer(lua_State*, int, ReplyBox&);
 template void define_box<RouteRequest>(lua_State*, const luaL_Reg*, const luaL_Reg*);
 template void define_box<RouteReply>(lua_State*, const luaL_Reg*, const luaL_Reg*);
 
-Edit<RouteRequest> edit_request(lua_State* lua, int index) {
-  return edit_object<RouteRequest>(lua, index);
+Edit<RouteRequest> edit_request(lua_State* lua, int index, const char* refusal) {
+  return edit_object<RouteRequest>(lua, index, refusal);
 }
 
-Edit<RouteReply> edit_reply(lua_State* lua, int index) {
-  return edit_object<RouteReply>(lua, index);
+Edit<RouteReply> edit_reply(lua_State* lua, int index, const char* refusal) {
+  return edit_object<RouteReply>(lua, index, refusal);
 }
 
 const RouteRequest& check_request(lua_State* lua, int index) {

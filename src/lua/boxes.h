@@ -57,9 +57,10 @@ struct Edit {
   /// Counts the object's new size. Returns `results`, for the binding to return.
   int done(lua_State* lua, int results) const;
 };
-/// Return argument `index`. They raise unless it is a live request or reply.
-Edit<request::RouteRequest> edit_request(lua_State* lua, int index);
-Edit<request::RouteReply> edit_reply(lua_State* lua, int index);
+/// Return argument `index`. They raise unless it is a live request or reply, with the text
+/// `refusal` if that is given.
+Edit<request::RouteRequest> edit_request(lua_State* lua, int index, const char* refusal = nullptr);
+Edit<request::RouteReply> edit_reply(lua_State* lua, int index, const char* refusal = nullptr);
 const request::RouteRequest& check_request(lua_State* lua, int index);
 const request::RouteReply& check_reply(lua_State* lua, int index);
 /// Return null instead of raising.

@@ -1,6 +1,7 @@
 // Creates and destroys a slot's Lua objects, and exposes the slot to scripts.
 #include "lua/script_slot.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/base/check.h"
@@ -250,7 +251,10 @@ void ScriptSlot::enqueue(lua_State* lua, std::uint32_t handle, RouteRequest& req
     KVF_DCHECK(is_context(lua_touserdata(lua, 1)) && request_at(lua, 2) == &request);
     lua_pushvalue(lua, 2);
     lua_setiuservalue(lua, 1, request_value(handle));
-    holds_requests_ = true;
+    // The slot keeps its reusable requests anyway, so those need no release.
+    holds_requests_ = holds_requests_ || std::ranges::none_of(made_requests_, [&](RequestBox* box) {
+                        return &box->object == &request;
+                      });
   }
   context_.enqueue(handle, request);
 }

@@ -41,9 +41,8 @@ class Ticket {
       : bits_(kMark | (std::uint64_t{number} << (kWhatBits + kSerialBits)) |
               (std::uint64_t{serial} << kWhatBits)) {}
   /// Returns the value at `index` as a ticket, which is foreign unless the value is one.
-  static Ticket at(lua_State* lua, int index) {
-    return Ticket(std::bit_cast<std::uint64_t>(lua_touserdata(lua, index)));
-  }
+  static Ticket at(lua_State* lua, int index) { return of(lua_touserdata(lua, index)); }
+  static Ticket of(const void* userdata) { return Ticket(std::bit_cast<std::uint64_t>(userdata)); }
   /// Pushes the ticket. It neither allocates nor raises.
   void push(lua_State* lua) const { lua_pushlightuserdata(lua, std::bit_cast<void*>(bits_)); }
 

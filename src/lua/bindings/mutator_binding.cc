@@ -346,19 +346,16 @@ int write_reply(lua_State* lua, MutatorBox& box, RouteReply& reply) {
 }
 
 int mutate(lua_State* lua) {
+  constexpr const char* kWrongObject = "invalid argument to mutator object";
   auto* const box = static_cast<MutatorBox*>(box_at(lua, 1, kMutator));
   if (box == nullptr || box->is_over) {
     refuse_type(lua, 1, kMutator);
   }
-  if (box->writes_replies ? reply_at(lua, kMutatorTarget) == nullptr
-                          : request_at(lua, kMutatorTarget) == nullptr) {
-    return luaL_argerror(lua, kMutatorTarget, "invalid argument to mutator object");
-  }
   if (box->writes_replies) {
-    const auto edit = edit_reply(lua, kMutatorTarget);
+    const auto edit = edit_reply(lua, kMutatorTarget, kWrongObject);
     return edit.done(lua, write_reply(lua, *box, edit.object));
   }
-  const auto edit = edit_request(lua, kMutatorTarget);
+  const auto edit = edit_request(lua, kMutatorTarget, kWrongObject);
   return edit.done(lua, write_mutated_request(lua, *box, edit.object));
 }
 
