@@ -31,7 +31,13 @@ void BackgroundCollector::review() {
 }
 
 void BackgroundCollector::step() {
-  if (lua_gc(vm_.main(), LUA_GCSTEP, 0) != 0 && --cycles_left_ == 0) {
+  lua_State* const lua = vm_.main();
+  // A script may have chosen the generational mode, whose steps end no cycle. Entering it does one.
+  const bool is_generational = lua_gc(lua, LUA_GCINC, 0, 0, 0) == LUA_GCGEN;
+  if (is_generational) {
+    lua_gc(lua, LUA_GCGEN, 0, 0);
+  }
+  if ((is_generational || lua_gc(lua, LUA_GCSTEP, 0) != 0) && --cycles_left_ == 0) {
     live_bytes_ = vm_.heap().used_bytes();
   } else {
     loop_.defer(task_);

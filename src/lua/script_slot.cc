@@ -270,12 +270,21 @@ void ScriptSlot::push_sent_request(lua_State* lua, std::uint32_t handle) const {
   lua_remove(lua, -2);
 }
 
-/// Lets Lua collect the enqueued requests. The function must have ended.
-void ScriptSlot::release_sent_requests() {
+/// Lets Lua collect the function's result and the enqueued requests, once no script can run. A
+/// request that is in flight stays if a native route has it, or if its reply may be logged.
+void ScriptSlot::release_values() {
+  lua_settop(thread_, kFunctionPlace);
+  if (!std::exchange(holds_requests_, false)) {
+    return;
+  }
   KVF_DCHECK(is_context(lua_touserdata(thread_, kContextPlace)));
-  holds_requests_ = false;
   for (std::uint32_t handle = 0; handle < local_handle(); ++handle) {
-    if (context_.is_used(handle)) {
+    const HandleTarget& target = generator_.handles()[handle];
+    if (context_.is_in_flight(handle) &&
+        (target.route != nullptr || state_.is_logged(target.child.target))) {
+      holds_requests_ = true;
+    } else if (context_.is_used(handle)) {
+      context_.forget_request(handle);
       lua_pushnil(thread_);
       lua_setiuservalue(thread_, kContextPlace, request_value(handle));
     }

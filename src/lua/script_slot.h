@@ -162,7 +162,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   void push_context(lua_State* lua) const;
   void push_callback(lua_State* lua, std::uint32_t handle) const;
   void push_sent_request(lua_State* lua, std::uint32_t handle) const;
-  void release_sent_requests();
+  void release_values();
   template <typename Object>
   bool push_made(lua_State* lua, std::vector<Box<Object>*>& made);
 

@@ -365,6 +365,7 @@ void ScriptSlot::drop_replies() {
   is_unread_ = true;
   ticket_ = state_.tickets().renew(ticket_, *this);
   state_.stats().buffer_bytes.sub(std::exchange(reply_bytes_, 0));
+  release_values();
   for (std::uint32_t i = 0; i < local_handle(); ++i) {
     if (context_.is_complete(i)) {
       context_.reply(i).reset();
@@ -389,10 +390,7 @@ void ScriptSlot::reset() {
   result_class_ = ResultClass::None;
   state_.stats().buffer_bytes.sub(std::exchange(value_bytes_, 0) + std::exchange(reply_bytes_, 0));
   ticket_ = state_.tickets().renew(ticket_, *this);
-  lua_settop(thread_, kFunctionPlace);
-  if (holds_requests_) {
-    release_sent_requests();
-  }
+  release_values();
   context_.reset();
   if (has_made_objects_) {
     reset_objects();

@@ -73,6 +73,15 @@ void with_field(lua_State* lua, int index, const char* name, Take take) {
   lua_pop(lua, 1);
 }
 
+/// Pushes a table whose keys ("k") or values ("v") are weak.
+inline void push_weak_table(lua_State* lua, const char* mode) {
+  lua_newtable(lua);
+  lua_newtable(lua);
+  lua_pushstring(lua, mode);
+  lua_setfield(lua, -2, "__mode");
+  lua_setmetatable(lua, -2);
+}
+
 /// A constant of `mcp`.
 struct NamedNumber {
   const char* name;

@@ -34,8 +34,8 @@ std::string text_of_error(lua_State* lua, int index) {
 WorkerState::WorkerState(const Setup& setup)
     : setup_(setup),
       local_(setup.local),
-      vm_(setup.limits, this),
       collector_(setup.loop, vm_),
+      vm_(setup.limits, this),
       globals_(vm_.main()),
       hooks_(setup.loop, setup.calls, setup.local, setup.stats),
       burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)),
@@ -45,11 +45,7 @@ WorkerState::WorkerState(const Setup& setup)
   }
   vm_.heap().fail_allocation_for_test(setup.failing_allocation, Heap::Failing::Each);
   lua_State* lua = main();
-  lua_newtable(lua);
-  lua_newtable(lua);
-  lua_pushliteral(lua, "v");
-  lua_setfield(lua, -2, "__mode");
-  lua_setmetatable(lua, -2);
+  push_weak_table(lua, "v");
   objects_ref_ = luaL_ref(lua, LUA_REGISTRYINDEX);
   shapes_ = std::make_unique<PlainShapes>(lua);
   define_api();

@@ -327,9 +327,9 @@ class WorkerState final : private ConfigObjects {
   Setup setup_;
   LocalTarget local_;
   std::map<const call::Target*, CheckedPool> checked_pools_;
-  TicketBook tickets_;  // Slots return their tickets while vm_ closes.
+  TicketBook tickets_;             // Slots return their tickets while vm_ closes.
+  BackgroundCollector collector_;  // They also report their garbage here.
   Vm vm_;
-  BackgroundCollector collector_;
   SavedGlobals globals_;
   Hooks hooks_;
   std::unique_ptr<const PlainShapes> shapes_;

@@ -414,6 +414,47 @@ constexpr luaL_Reg kContextMethods[] = {{"db", &database},
                                         {"tls_peer_cn", &tls_peer_cn},
                                         {nullptr, nullptr}};
 
+// A script can get its slot's coroutine from coroutine.running(). Resuming or closing that would
+// corrupt the slot's stack, so these replacements remember it and refuse. Their first upvalue is
+// Lua's own function, and the second is a weak set of such coroutines.
+
+int call_original(lua_State* lua) {
+  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+int note_running(lua_State* lua) {
+  if (lua == Vm::owner_of<WorkerState>(lua).current()) {
+    lua_pushthread(lua);
+    lua_pushboolean(lua, 1);
+    lua_rawset(lua, lua_upvalueindex(2));
+  }
+  return call_original(lua);
+}
+
+int refuse_slots(lua_State* lua) {
+  luaL_checktype(lua, 1, LUA_TTHREAD);
+  lua_pushvalue(lua, 1);
+  if (lua_rawget(lua, lua_upvalueindex(2)) != LUA_TNIL) {
+    return raise(lua, "a script cannot resume or close the coroutine of a route function");
+  }
+  lua_pop(lua, 1);
+  return call_original(lua);
+}
+
+void protect_slot_coroutines(lua_State* lua) {
+  constexpr luaL_Reg kReplacements[] = {
+      {"running", &note_running}, {"resume", &refuse_slots}, {"close", &refuse_slots}};
+  lua_getglobal(lua, LUA_COLIBNAME);
+  push_weak_table(lua, "k");
+  for (const luaL_Reg& replacement : kReplacements) {
+    lua_getfield(lua, -2, replacement.name);
+    lua_pushvalue(lua, -2);
+    lua_pushcclosure(lua, replacement.func, 2);
+    lua_setfield(lua, -3, replacement.name);
+  }
+  lua_pop(lua, 2);
+}
+
 }  // namespace
 
 int run_local(lua_State* lua) {
@@ -445,6 +486,7 @@ int run_local(lua_State* lua) {
 
 void define_context(lua_State* lua) {
   define_type(lua, kContextType, kContextMethods, kNoFunctions);
+  protect_slot_coroutines(lua);
 }
 
 }  // namespace kvferry::lua

@@ -81,7 +81,7 @@ class Context final : public call::ReplySink {
   void begin(const call::Call& client, const request::RedisSession& session = {});
   const request::RedisSession& session() const { return session_; }
   /// Queues `request` on `handle` for the next wait to send, unless this request has already used
-  /// the handle. `request` must live until reset().
+  /// the handle. `request` must live until reset() or forget_request().
   void enqueue(std::uint32_t handle, request::RouteRequest& request);
 
   // Each wait sends the queued requests in the order of their handles. If it returns true, it is
@@ -119,6 +119,8 @@ class Context final : public call::ReplySink {
   request::RouteReply& reply(std::uint32_t handle) { return at(handle).reply; }
   /// Returns the request that was enqueued on `handle`, or null.
   const request::RouteRequest* request_of(std::uint32_t handle) const { return at(handle).request; }
+  /// Lets the request of `handle` end early. The context must have ended.
+  void forget_request(std::uint32_t handle) { at(handle).request = nullptr; }
   /// Returns the first Good handle, else the last Ok one, else the last complete one, if any.
   std::optional<std::uint32_t> best_of(std::span<const std::uint32_t> handles) const;
   /// Returns the handle with the worst class, and the last one among equals. Within a class, an

@@ -136,6 +136,15 @@ TEST_F(HeapTest, LeavesAStateAloneThatIsLargeAndMakesMuchGarbage) {
   EXPECT_EQ(rig_.errors.size(), 0U);
 }
 
+TEST_F(HeapTest, ABackgroundCollectionEndsInTheGenerationalModeToo) {
+  ASSERT_TRUE(load("collectgarbage('generational') return 'HD\\r\\n'"));
+  rig_.send("mg key\r\n");
+  rig_.rig.run_turns(100);
+  const lua_Integer before = collections();
+  rig_.rig.run_turns(100);
+  EXPECT_EQ(collections(), before);
+}
+
 TEST_F(HeapTest, ALoadIsBoundOnlyByTheLimitOfTheState) {
   const auto with_megabytes = [](int count) {
     return "kept = {} for i = 1, " + std::to_string(count * 10) +

@@ -177,6 +177,33 @@ TEST_F(ScriptSlotTest, AStalledMirrorKeepsNoReplyThatNothingCanRead) {
   EXPECT_EQ(rig_.stats.active.get(), 0U);
 }
 
+TEST_F(ScriptSlotTest, AStalledMirrorKeepsNoValueInLua) {
+  load(R"(
+    rctx:enqueue(mcp.request("ms k 100000\r\n", ("x"):rep(1e5) .. "\r\n"), b)
+    rctx:enqueue_and_wait(req, a)
+    return ("y"):rep(1e5))");
+  const std::size_t before = collected_bytes();
+  rig_.send("mg key\r\n");
+  a_.answer("HD\r\n");
+  EXPECT_LT(collected_bytes(), before + 10'000);
+  b_.answer("HD\r\n");
+}
+
+TEST_F(ScriptSlotTest, AScriptCanNeitherResumeNorCloseTheCoroutineOfARequest) {
+  load(R"(
+    if waiting then
+      local own = coroutine.create(function(n) coroutine.yield(n + 1) end)
+      assert(select(2, coroutine.resume(own, 1)) == 2 and coroutine.close(own))
+      return tostring(pcall(coroutine.resume, waiting)) .. tostring(pcall(coroutine.close, waiting))
+    end
+    waiting = coroutine.running()
+    return rctx:enqueue_and_wait(mcp.request("mg made\r\n"), a))");
+  const test::Outcome& first = rig_.send("mg key\r\n");
+  EXPECT_EQ(rig_.send("mg key\r\n").bytes, "falsefalse");
+  a_.answer("HD\r\n");
+  EXPECT_EQ(first.bytes, "HD\r\n");
+}
+
 TEST_F(ScriptSlotTest, ASubFunctionsStalledMirrorKeepsNoReplyEither) {
   load("return rctx:enqueue_and_wait(req, sub)", {},
        "rctx:enqueue(req, { a, b }) return rctx:wait_handle(a)");
