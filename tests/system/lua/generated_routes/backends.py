@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from generated_routes.plan import BRIDGED_BACKEND, KEY_NUMBER, LARGE_BYTES, value_for
 from support.redis import bulk
 
-STORAGE_COMMANDS = [b"set", b"add", b"replace", b"append", b"cas"]
+STORAGE_COMMANDS = [b"set", b"add", b"replace", b"append", b"prepend", b"cas"]
 # These map a memcached command to the token that holds its value's length, and to its replies for a hit and for a miss.
 LENGTH_TOKENS = {b"ms": 2, **dict.fromkeys(STORAGE_COMMANDS, 4)}
 CLASSIC_REPLIES = {b"delete": (b"DELETED", b"NOT_FOUND"), b"touch": (b"TOUCHED", b"NOT_FOUND"), b"incr": (b"42", b"NOT_FOUND"),
-                   **dict.fromkeys(STORAGE_COMMANDS, (b"STORED", b"NOT_STORED"))}
+                   b"decr": (b"41", b"NOT_FOUND"), **dict.fromkeys(STORAGE_COMMANDS, (b"STORED", b"NOT_STORED"))}
 META_MISSES = {b"mg": b"EN", b"ms": b"NS", b"md": b"NF", b"ma": b"NF"}
 
 

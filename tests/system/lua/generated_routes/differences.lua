@@ -101,7 +101,7 @@ end
 function differences.on_enqueue(id, req, target)
     local command = req:command()
     local may_fail_in_store = command == mcp.CMD_REPLACE or command == mcp.CMD_INCR or command == mcp.CMD_MA
-        or HAS_FLASH and command == mcp.CMD_APPEND
+        or command == mcp.CMD_DECR or HAS_FLASH and (command == mcp.CMD_APPEND or command == mcp.CMD_PREPEND)
     if target == "store" and may_fail_in_store then exclude(id) end
     if requests[id].is_quiet and (target == "store" or not is_quiet(req)) then exclude(id) end
 end

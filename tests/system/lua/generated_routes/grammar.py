@@ -7,6 +7,7 @@ Each statement is valid wherever it stands, so the shrinker may remove any of th
 - `kept` is a request that the function holds, and `seen` is the latest response that a callback has received.
 - `out` and `put` are the slot's reusable requests, and `answer` is its reusable response. memcached cannot reuse a request
   without a value once it has had one, so its fragments keep the two kinds apart.
+- `unsent` is a reusable request that the function only reads, because a constant key would belong to no client request.
 """
 
 import random
@@ -31,7 +32,8 @@ COMMON = {
     "getter": ["result(@any)", "res_good(@any)", "res_ok(@any)", "res_any(@any)", (2, "best_result(@all)"), "worst_result(@all)"],
     "condition": ["not res", "is_response(res) and res:hit()", "not (is_response(res) and res:ok())", "t.id % 2 == 0"],
     "observation": [(3, "t:response('result', @result)"), "t:response('res', res)", "t:response('seen', seen)",
-                    "t:request('held', @held)", (2, "t:note('value', 'request', @request_reader)"),
+                    "t:request('held', @held)", (0.5, "t:request('unsent', filled(req, write_constant, unsent))"),
+                    (2, "t:note('value', 'request', @request_reader)"),
                     (2, "if is_response(res) then t:note('value', 'response', @response_reader) end"),
                     "t:note('value', 'key', inspect_key(@held))", "mcp.log_req(req, res, 'drawn')",
                     "mcp.log_reqsample(0, 1, true, req, res, 'drawn', rctx:cfd())"],
@@ -65,7 +67,8 @@ MEMCACHED = {
     "constant": [r"'SERVER_ERROR drawn\r\n'"],
     "built": ["filled(res, write_miss, answer, req)", "filled(res, write_error, answer)",
               r"filled(res, write_hit, for_building(t.id, answer), 'built\r\n', t.id)",
-              "filled(res, write_copy, for_building(t.id, answer), for_flags(t.id, res))"],
+              "filled(res, write_copy, for_building(t.id, answer), for_flags(t.id, res))",
+              "filled(res, write_code, for_building(t.id, answer), code_of(t.id, res), t.id)"],
 }
 
 REDIS = {
@@ -73,7 +76,8 @@ REDIS = {
              "mcp.resp_request({ 'MGET', req:key(), 'm' .. req:key() })",
              (2, "mcp.resp_request('SET', req:key(), string.rep('w', @size))"), "filled(req, write_read, out, req)",
              "filled(req, write_store, out, req, 'value')", "filled(req, fill_set, out, req, value_of(res))",
-             "filled(req, copy_into, out, req)", "filled(req, write_other, out, req)"],
+             "filled(req, copy_into, out, req)", "filled(req, write_other, out, req)",
+             "filled(req, write_expiry, out, req, t.id)"],
     "protocol_edit": ["edit_command(@held, 'prefix_key', 'p')", "edit_command(@held, 'set_key', 'ek' .. t.id)",
                       "edit_set(@held, 'set_token', 3, string.rep('e', @size))", "edit_set(@held, 'add_token', 'NX')",
                       "edit_set(@held, 'insert_token', 4, 'GET')", "edit_set(@held, 'del_token', 4)"],
@@ -85,7 +89,8 @@ REDIS = {
                         "inspect_response(res)"],
     "constant": ["mcp.resp_error('DRAWN constant')", r"'+drawn\r\n'", "mcp.resp_null()"],
     "built": ["filled(res, write_miss, answer, req)", "filled(res, write_error, answer)",
-              "filled(res, write_hit, answer, 'built')", "mcp.resp_ok()", "mcp.resp_simple('drawn')",
+              "filled(res, write_hit, answer, 'built')", "filled(res, write_ok, answer)",
+              "filled(res, write_number, answer, t.id)", "mcp.resp_ok()", "mcp.resp_simple('drawn')",
               "mcp.resp_bulk(string.rep('b', @size))", "mcp.resp_verbatim('txt', 'drawn')", "mcp.resp_null_array()",
               "mcp.resp_array({ mcp.resp_int(1), mcp.resp_double(1.5), mcp.resp_bool(true), req:key() })",
               "mcp.resp_map({ 'key', mcp.resp_set({ 'a', 'b' }) })"],

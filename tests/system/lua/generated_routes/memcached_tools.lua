@@ -9,6 +9,8 @@ function define_tools()
     write_store = mcp.req_mutator_new({ t = "cmdset", cmd = "ms" }, { t = "keycopy", idx = 1 }, { t = "valcopy", idx = 2 },
         { t = "flagset", flag = "T", val = 3000 })
     write_other = mcp.req_mutator_new({ t = "cmdcopy", idx = 1 }, { t = "keycopy", idx = 2 })
+    write_constant = mcp.req_mutator_new({ t = "cmdset", cmd = "mg" }, { t = "keyset", val = "constant" })
+    write_code = mcp.res_mutator_new({ t = "rescodecopy", idx = 1 }, { t = "flagcopy", flag = "O", idx = 2 })
     write_copy = mcp.res_mutator_new({ t = "rescodeset", val = "HD" }, { t = "flagcopyall", idx = 1 })
     write_miss = mcp.res_mutator_new({ t = "resnull", idx = 1 })
     write_error = mcp.res_mutator_new({ t = "reserr", code = "server", msg = "built" })
@@ -29,6 +31,11 @@ function copy_of(req, source)
     local size = source == req and #(req:raw_value() or "") - 2 or is_response(source) and source:hit() and source:vlen()
     if not size or size <= 0 then return req end
     return mcp.request("set c" .. req:key() .. " 0 0 " .. size .. "\r\n", source)
+end
+
+-- Returns `res` if its code can stand without a value, and otherwise a code as text.
+function code_of(id, res)
+    return is_response(res) and res:vlen() == 0 and for_bytes(id, res) or "NF"
 end
 
 function edit_meta(req, method, ...)

@@ -25,7 +25,7 @@ MEMCACHED_REQUESTS = [
     "get {0} {1}", "gat 3000 {0}", "ms {0} {size} T3000\r\n{value}", "ms {0} {size} O{id} q\r\n{value}",
     "set {0} 5 0 {size}\r\n{value}", "set {0} 0 0 {size} noreply\r\n{value}", "add {0} 0 0 {size}\r\n{value}",
     "replace {0} 0 0 {size}\r\n{value}", "append {0} 0 0 {size}\r\n{value}", "cas {0} 0 0 {size} 99999\r\n{value}", "md {0}",
-    "delete {0}", "touch {0} 3000", "ma {0}", "incr {0} 1"]
+    "delete {0}", "touch {0} 3000", "ma {0}", "incr {0} 1", "decr {0} 1", "prepend {0} 0 0 {size}\r\n{value}"]
 REDIS_REQUESTS = [
     "GET {0}", "GET {0}", "GET {0}", "MGET {0} {1} {2}", "SET {0} {value}", "SET {0} {value} EX 3000", "DEL {0}", "DEL {0} {1}",
     "INCR {0}", "HGETALL {0}", "MULTI;SET {0} {value};GET {0};EXEC"]

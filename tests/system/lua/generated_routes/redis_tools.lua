@@ -18,6 +18,11 @@ function define_tools(pools)
         { t = "valcopy", idx = 2 }, { t = "argadd", val = "EX" }, { t = "argadd", val = "3000" })
     write_other = mcp.req_mutator_new({ t = "cmdset", cmd = "redis:set" }, { t = "keycopy", idx = 1 },
         { t = "keyprefix", val = "ww" }, { t = "keytrim", left = 1 }, { t = "argadd", val = "value" })
+    write_expiry = mcp.req_mutator_new({ t = "cmdset", cmd = "redis:set" }, { t = "keycopy", idx = 1 }, { t = "argcopy", idx = 2 },
+        { t = "argset", val = "KEEPTTL" })
+    write_constant = mcp.req_mutator_new({ t = "cmdset", cmd = "redis:get" }, { t = "keyset", val = "constant" })
+    write_ok = mcp.res_mutator_new({ t = "resok" })
+    write_number = mcp.res_mutator_new({ t = "resint", idx = 1 })
     write_miss = mcp.res_mutator_new({ t = "resnull", idx = 1 })
     write_error = mcp.res_mutator_new({ t = "reserr", code = "BUILT", msg = "by a mutator" })
     write_hit = mcp.res_mutator_new({ t = "resbulk", idx = 1 })

@@ -65,7 +65,7 @@ def _function_lines(plan: Plan, function: Function, kinds: dict) -> list:
         target = "mcp.internal_handler" if kind == "store" else "pools." + handle.target if kind else handle.target
         options = ", { mirror = true }" if plan.is_redis and number > 0 else ""  # A transaction may go only to mirrors too.
         lines.append("local %s = %s:new_handle(%s%s)" % (_handle_name(number, handle.target), function.name, target, options))
-    lines.append("%s:ready{ n = '%s', u = 3, f = function(rctx)" % (function.name, function.name))
+    lines.append("%s:ready{ n = '%s', u = 4, f = function(rctx)" % (function.name, function.name))
     lines += _indent(_slot_lines(function, kinds) if function.body else [FORWARDER])
     return [*lines, "end }"]
 
@@ -73,7 +73,8 @@ def _function_lines(plan: Plan, function: Function, kinds: dict) -> list:
 def _slot_lines(function: Function, kinds: dict) -> list:
     targets = ", ".join(repr(kinds[handle.target]) for handle in function.handles)
     lines = ["local t = new_trace(rctx, '%s', { %s })" % (function.name, targets),
-             "local out, put, answer, seen = rctx:request_new(), rctx:request_new(), rctx:response_new(), nil"]
+             "local out, put, answer, seen = rctx:request_new(), rctx:request_new(), rctx:response_new(), nil",
+             "local unsent = rctx:request_new()"]
     for number, handle in enumerate(function.handles):
         if handle.callback:
             lines.append("rctx:handle_set_cb(%s, function(res, req)" % _handle_name(number, handle.target))
