@@ -1,6 +1,7 @@
 // The methods of rctx.
 #include <array>
 #include <cmath>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -474,7 +475,8 @@ int run_local(lua_State* lua) {
     edit.object.assign("SERVER_ERROR bad request\r\n", {});
     return edit.done(lua, 1);
   }
-  if (!wait(*slot, Waiting::Local, &route::Context::wait_alone, slot->local_handle(), request)) {
+  if (!wait(*slot, Waiting::Local, &route::Context::wait_alone, slot->local_handle(),
+            std::ref(request))) {
     return lua_yield(lua, 0);
   }
   {

@@ -14,7 +14,7 @@ struct Scripted {
         "function mg(rest) return mcp.request('mg ' .. rest .. '\\r\\n') end");
   }
   std::string run(std::string_view code) { return state.run(code); }
-  void answer(std::string_view line) {
+  void answer(std::string_view line) const {
     ASSERT_TRUE(state.define_box<request::RouteReply>("res").assign(line, "")) << line;
   }
 

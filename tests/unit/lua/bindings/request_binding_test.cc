@@ -18,7 +18,7 @@ struct Scripted {
     state.define_box<request::RouteRequest>("req").borrow(parsed.value());
   }
   /// Puts an answer into the global `res`.
-  void answer(std::string_view line, std::string_view value = {}) {
+  void answer(std::string_view line, std::string_view value = {}) const {
     ASSERT_TRUE(state.define_box<request::RouteReply>("res").assign(line, value)) << line;
   }
   std::string run(std::string_view code) { return state.run(code); }
