@@ -12,6 +12,8 @@ namespace {
 /// The replies of a batch are buffered together, and a client's values may be large.
 constexpr std::size_t kReadsPerBatchMax = 64;
 constexpr std::size_t kBulkKeysMin = 16;
+/// One missing key makes a bulk inspection ask again for this many.
+constexpr std::size_t kKeysPerExists = 16;
 
 }  // namespace
 
@@ -20,14 +22,18 @@ void RedisReads::inspect_in_bulk(std::span<const std::string> keys, Store::Done<
   std::string commands;
   const std::size_t runs = append_record_runs(commands, "HMGET", keys);
   commands += link_.select_data;
-  append_array_header(commands, 1 + keys.size());
-  append_bulk(commands, "EXISTS");
-  for (const std::string& key : keys) {
-    append_bulk(commands, key);
+  std::size_t groups = 0;
+  for (std::size_t first = 0; first < keys.size(); first += kKeysPerExists, ++groups) {
+    const auto group = keys.subspan(first, std::min(kKeysPerExists, keys.size() - first));
+    append_array_header(commands, 1 + group.size());
+    append_bulk(commands, "EXISTS");
+    for (const std::string& key : group) {
+      append_bulk(commands, key);
+    }
   }
   link_.session.send(commands + link_.select_versions);
   link_.session.expect(
-      runs + 3, {},
+      runs + groups + 2, {},
       [this, runs, names = std::vector(keys.begin(), keys.end()),
        finish = std::move(done)](Replies replies) mutable {
         if (!replies.is_lost && replies.all.front().starts_with("-NOPERM")) {
@@ -39,26 +45,56 @@ void RedisReads::inspect_in_bulk(std::span<const std::string> keys, Store::Done<
           finish({});
           return;
         }
-        const std::int64_t present = resp::integer_of(replies.all[runs + 1]).value_or(-1);
         Inspection inspection{.outcome = StoreOutcome::Done};
         for (const std::string_view run : replies.all.first(runs)) {
           resp::split_array(run, values_);
           for (std::size_t i = 0; i < values_.size() && inspection.keys.size() < names.size();
                ++i) {
-            inspection.keys.push_back({.version = link_.decode_reply(
-                                           hash_bytes(names[inspection.keys.size()]), values_[i]),
-                                       .expiry = present == 0 ? kAbsent : kPersistent});
+            const std::uint64_t key_hash = hash_bytes(names[inspection.keys.size()]);
+            inspection.keys.push_back({.version = link_.decode_reply(key_hash, values_[i])});
           }
         }
         if (!link_.session.is_open()) {
           finish({});
-        } else if (inspection.keys.size() == names.size() &&
-                   (present == 0 || present == std::ssize(names))) {
-          finish(std::move(inspection));
+        } else if (inspection.keys.size() == names.size()) {
+          add_presence(std::move(names), replies.all.subspan(runs + 1), std::move(inspection),
+                       std::move(finish));
         } else {
           inspect(names, Detail::WithExpiry, std::move(finish));
         }
       });
+}
+
+void RedisReads::add_presence(std::vector<std::string> keys,
+                              std::span<const std::string_view> counts, Inspection inspection,
+                              Store::Done<Inspection> done) {
+  std::vector<std::size_t> places;
+  std::vector<std::string> uncertain;
+  for (std::size_t first = 0; first < keys.size(); first += kKeysPerExists) {
+    const std::size_t size = std::min(kKeysPerExists, keys.size() - first);
+    const std::int64_t present = resp::integer_of(counts[first / kKeysPerExists]).value_or(-1);
+    for (std::size_t i = first; i < first + size; ++i) {
+      inspection.keys[i].expiry = present == 0 ? kAbsent : kPersistent;
+      if (present != 0 && std::cmp_not_equal(present, size)) {
+        places.push_back(i);
+        uncertain.push_back(std::move(keys[i]));
+      }
+    }
+  }
+  if (places.empty()) {
+    done(std::move(inspection));
+    return;
+  }
+  // Each of these keys may have been written meanwhile, so its version is read again too.
+  inspect(uncertain, Detail::WithExpiry,
+          [places = std::move(places), whole = std::move(inspection),
+           finish = std::move(done)](Inspection&& part) mutable {
+            const bool is_done = part.outcome == StoreOutcome::Done;
+            for (std::size_t i = 0; is_done && i < places.size(); ++i) {
+              whole.keys[places[i]] = part.keys[i];
+            }
+            finish(std::move(is_done ? whole : part));
+          });
 }
 
 void RedisReads::inspect(std::span<const std::string> keys, Detail detail,

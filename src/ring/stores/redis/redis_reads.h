@@ -65,8 +65,11 @@ class RedisReads {
     std::vector<std::size_t> selects;  // The positions of SELECT among the value commands.
   };
 
-  /// Asks for all keys at once, which suffices if all of them exist or none does.
+  /// Counts the existing keys in groups, which suffices if all keys of a group exist or none does.
   void inspect_in_bulk(std::span<const std::string> keys, Store::Done<Inspection> done);
+  /// Completes such an inspection from its `counts`, and asks again for the keys of other groups.
+  void add_presence(std::vector<std::string> keys, std::span<const std::string_view> counts,
+                    Inspection inspection, Store::Done<Inspection> done);
   Read& add(Kind kind, std::span<const std::string> keys);
   /// The same, if the caller has added the commands for the records.
   Read& add_read(Kind kind, std::size_t key_count);

@@ -283,6 +283,28 @@ TEST_P(RedisEffectsOfWaves, ShortStringsShareOneTransaction) {
   EXPECT_EQ(transactions(), before + 1);
 }
 
+TEST_P(RedisEffectsOfWaves, ATombstoneMakesAnInspectionAskAgainOnlyForItsNeighbours) {
+  StoreRig node(rig::kRedis);
+  node.start();
+  const std::vector<std::string> keys = dense_keys(100);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const bool is_deleted = i == 20 || (i >= 32 && i < 48) || i == 99;
+    node.install(keys[i],
+                 is_deleted ? Item{.version = version(i + 1)} : string_item(version(i + 1), "v"));
+  }
+  ASSERT_EQ(node.servers[0]->ask("CONFIG RESETSTAT\r\n"), "+OK\r\n");
+  const auto found = node.run<Inspection>(
+      [&](auto done) { node.store->inspect(keys, Detail::WithPresence, std::move(done)); });
+  // The groups of 16 keys that begin with keys 16 and 96 are mixed, and the last one has 4 keys.
+  EXPECT_THAT(node.servers[0]->ask("INFO commandstats\r\n"),
+              testing::HasSubstr("cmdstat_pexpiretime:calls=20,"));
+  ASSERT_EQ(found.keys.size(), keys.size());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    EXPECT_EQ(found.keys[i].version, version(i + 1)) << i;
+    EXPECT_EQ(found.keys[i].is_present(), node.state_of(keys[i]).is_present()) << i;
+  }
+}
+
 TEST_P(RedisEffectsOfWaves, NoticeTheFirstKeyThatExpires) {
   StoreRig node(rig::kRedis);
   node.start();
