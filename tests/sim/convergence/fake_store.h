@@ -43,8 +43,9 @@ struct StoreLimits {
   /// Of a command. Both this and `is_nearly_full` are reported when the store opens.
   std::uint64_t item_bytes_max = 0;
   bool is_nearly_full = false;
-  std::uint64_t used_bytes = 0;  // The store only reports these two.
+  std::uint64_t used_bytes = 0;  // The store only reports these three.
   std::uint64_t limit_bytes = 0;
+  std::uint64_t items = 0;
   /// Unless it is 0, the store is full above this size, with its snapshots and staged values.
   std::uint64_t memory_bytes = 0;
   /// If it is set, the store is managed, and those temporary values count against this instead.
@@ -85,6 +86,7 @@ struct StoreServer {
   std::optional<StoreImage> set_aside{};
   unsigned refills = 0;
   unsigned listings = 0;
+  std::size_t listed_segments_max = 0;
   unsigned listing_gaps = 0;  // Each would cost a durable store another scan.
 
   StoreLimits limits{};

@@ -22,6 +22,7 @@ constexpr double kLeftOutChance = 0.4;
 void FakeStore::list(std::span<const std::uint16_t> segments, Done<Listing> done) {
   KVF_CHECK(!segments.empty() && std::ranges::is_sorted(segments));
   ++server_.listings;
+  server_.listed_segments_max = std::max(server_.listed_segments_max, segments.size());
   const auto all = std::make_shared<Listing>(Listing{.outcome = StoreOutcome::Done});
   const auto on_segment = [all](std::size_t /*index*/, Listing&& part) {
     all->outcome = std::max(all->outcome, part.outcome);

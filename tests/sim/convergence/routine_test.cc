@@ -135,6 +135,24 @@ TEST_P(Routine, ANodeWithFewKeysListsThemInFewSteps) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Routine, ANodeWithManyKeysListsThemInSmallSteps) {
+  constexpr std::uint64_t kKeysPerSegment = 150;  // As with ten million keys.
+  Layout layout = real_layout();
+  layout.settings.segment_bits = 8;
+  LogStage stage(GetParam(), layout);
+  stage.ask(0, Kind::Set);
+  stage.run_for(Millis(3'000));
+  stage.cluster.kill(stage.node(1));
+  auto& server = stage.node(1).server;
+  server.limits.items = kKeysPerSegment << layout.settings.segment_bits;
+  server.listed_segments_max = 0;
+  stage.cluster.start(stage.node(1));
+  stage.run_for(Millis(3'000));
+  EXPECT_EQ(server.listed_segments_max, 3U);
+  EXPECT_EQ(stage.report(1).records, stage.report(0).records);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Routine, ASlowLeaderFindsTheOnlyQuickDiskOfFive) {
   LogStage stage(GetParam(), real_layout(5));
   set_fsync_time(stage, Millis(500));

@@ -15,6 +15,8 @@ namespace {
 
 /// Recovery waits for a rebuild, so it lists several groups of segments at once.
 constexpr std::uint32_t kRebuildLanes = 4;
+/// Writes wait while the store lists those groups, so each has about this many records at most.
+constexpr std::uint64_t kRecordsPerLaneMax = 512;
 /// A listing skips empty segments only in blocks of this many, because each gap costs a durable
 /// store another scan, and its saves wait meanwhile.
 constexpr std::size_t kSegmentsPerGap = 16;
@@ -69,7 +71,11 @@ void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
     node_.wake();
     return;
   }
-  const std::uint32_t count = step_at(first);
+  // The store's own count of its keys serves until there is a sample.
+  const auto density = std::max<std::uint64_t>(
+      records_before(first), state_.figures().items * kSegmentsPerStep / segment_count());
+  const auto count = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+      kRecordsPerLaneMax * kSegmentsPerStep / density, 1, step_at(first)));
   const std::uint32_t end = std::min(first + (kRebuildLanes * count), segment_count());
   const auto join = Join::start([this, end, rebuild](bool is_listed) {
     if (is_listed && rebuild == rebuild_) {
@@ -178,15 +184,17 @@ void RecordIndex::list(std::span<const std::uint16_t> segments, Listed done) {
   });
 }
 
-std::uint32_t RecordIndex::step_at(std::uint32_t first) const {
+/// The hash spreads the keys evenly, so the last segments are a sample of the next ones.
+std::uint32_t RecordIndex::records_before(std::uint32_t first) const {
   if (first < kSegmentsPerStep) {
-    return kSegmentsPerStep;
+    return kRecordsPerStep;
   }
-  // The hash spreads the keys evenly, so the last segments are a sample of the next ones.
   const auto sample = std::span(counts_).subspan(first - kSegmentsPerStep, kSegmentsPerStep);
-  const auto records =
-      static_cast<std::uint32_t>(std::max(1, std::reduce(sample.begin(), sample.end())));
-  return std::clamp(kRecordsPerStep * kSegmentsPerStep / records, kSegmentsPerStep,
+  return static_cast<std::uint32_t>(std::max(1, std::reduce(sample.begin(), sample.end())));
+}
+
+std::uint32_t RecordIndex::step_at(std::uint32_t first) const {
+  return std::clamp(kRecordsPerStep * kSegmentsPerStep / records_before(first), kSegmentsPerStep,
                     kSegmentsPerStepMax);
 }
 

@@ -106,6 +106,8 @@ class RecordIndex {
   Version unless_flushed(std::string_view key, const Version& version) const;
   void apply_toggles();
   void raise_latest(std::uint64_t key_hash, const Version& version);
+  /// Estimates the records in kSegmentsPerStep segments, from those before `first`. It is not 0.
+  std::uint32_t records_before(std::uint32_t first) const;
   void rebuild_from(std::uint32_t first, std::uint64_t rebuild);
   void finish_listing(const OpenListing& listing, std::vector<Record>& records);
   void toggle(std::uint32_t segment, std::string_view key, std::uint64_t hash);
