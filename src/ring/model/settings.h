@@ -165,7 +165,10 @@ struct Settings {
   base::Millis switch_delay{100};
   base::Millis horizon_lag{60'000};
   base::Millis urgent_horizon_lag{1'000};  // While tombstones are about to fill a store.
-  /// Must exceed all timeouts above, so that no reply from before a purge is used after it.
+  /// A sweep reads every record. Beyond so many, one that can find little waits up to this time.
+  std::uint64_t cheap_sweep_records_max = 10'000;
+  base::Millis sweep_pause_max{3'600'000};
+  /// Must exceed the timeouts of messages, so that no reply from before a purge is used after it.
   base::Millis purge_delay{120'000};
   unsigned segment_bits = kSegmentBits;      // A multiple of 4.
   std::uint32_t protocol = kLatestProtocol;  // The highest that the node offers.

@@ -57,6 +57,7 @@ add_executable(convergence_sim_test
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc
+  sweep_test.cc
   urgent_purge_test.cc
   waits_test.cc
   lifetimes_test.cc)

@@ -82,9 +82,7 @@ Sweeper::Sweeper(NodeContext& node, LocalReplica& replica, Puller& puller, Local
       blocks_((node.records.segment_count() + kSegmentsPerStep - 1) / kSegmentsPerStep) {}
 
 bool Sweeper::is_due() const {
-  const auto pause = node_.environment.now() - ended_at_;
-  const bool is_worth_it = pause >= node_.settings.horizon_lag && pressure_.has_many_tombstones();
-  return pause >= node_.settings.options.sweep_interval || is_worth_it || pressure_.is_sweep_due();
+  return node_.environment.now() - ended_at_ >= pressure_.sweep_pause() || pressure_.is_sweep_due();
 }
 
 void Sweeper::step() {

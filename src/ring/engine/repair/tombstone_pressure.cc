@@ -17,6 +17,8 @@ constexpr std::uint64_t kRoomPerTombstoneByte = 2;
 /// store that already refuses writes accepts a higher cost.
 constexpr std::uint64_t kRecordsPerTombstoneMax = 8;
 constexpr std::uint64_t kRecordsPerTombstoneMaxIfFull = 64;
+/// A regular sweep purges tombstones before they are a nuisance, and accepts the highest cost.
+constexpr std::uint64_t kRecordsPerTombstoneMaxIfRegular = 100;
 /// An urgent sweep is useful if it purges one in so many of the tombstones.
 constexpr std::uint64_t kTombstonesPerPurgedMax = 8;
 constexpr std::uint64_t kManyTombstonesMin = 10'000;
@@ -43,8 +45,19 @@ std::uint64_t TombstonePressure::estimate_tombstones() const {
   return records - std::min(records, node_.state.figures().items);
 }
 
-bool TombstonePressure::has_many_tombstones() const {
-  return estimate_tombstones() >= std::max(kManyTombstonesMin, node_.records.count() / 2);
+/// The estimate misses tombstones if the store counts keys that have no record, or that have
+/// expired. So even a store that seems to have none is swept in the end.
+base::Millis TombstonePressure::sweep_pause() const {
+  const Settings& settings = node_.settings;
+  const base::Millis interval = settings.options.sweep_interval;
+  const std::uint64_t records = node_.records.count();
+  const std::uint64_t tombstones = estimate_tombstones();
+  if (tombstones >= std::max(kManyTombstonesMin, records / 2)) {
+    return std::min(interval, settings.horizon_lag);
+  }
+  const bool is_worth_it = records <= settings.cheap_sweep_records_max ||
+                           tombstones * kRecordsPerTombstoneMaxIfRegular >= records;
+  return is_worth_it ? interval : std::max(interval, settings.sweep_pause_max);
 }
 
 bool TombstonePressure::is_crowded() const {

@@ -1,4 +1,4 @@
-// TombstonePressure: decides when tombstones cannot wait for the next regular sweep.
+// TombstonePressure: decides how long tombstones can wait for the next sweep.
 // A tombstone is the record of a deleted or expired key, and may be purged below the horizon.
 //
 // A node whose store they are about to fill announces that it needs a purge. All members then
@@ -31,8 +31,8 @@ class TombstonePressure {
   bool is_urgent() const noexcept { return is_urgent_; }
   /// Whether this node needs a purge, and the horizon has moved far enough for one.
   bool is_sweep_due() const;
-  /// Whether most records are tombstones, so that more frequent sweeps are worth their cost.
-  bool has_many_tombstones() const;
+  /// Returns the time between two regular sweeps, which follows the share of tombstones.
+  base::Millis sweep_pause() const;
 
   void on_sweep_began();
   void on_sweep_ended();
