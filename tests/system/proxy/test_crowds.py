@@ -1,6 +1,7 @@
 """The client that causes a shortage of memory is the one that suffers it."""
 
 import contextlib
+import time
 
 import pytest
 
@@ -11,6 +12,7 @@ from support.redis import RedisWire, request
 from support.wire import Wire, storage
 
 PAGE = b"p" * 900_000
+PAUSED_READER_SECONDS = 0.15  # This is kPausedReaderTime, and a margin for the ticks of the kernel's clock.
 PROCESS = "kvferry: {workers: %d, memory_limit: 64mb%s}\n"
 ROUTE = ", routes: [{name: front, listen: '127.0.0.1:0', protocol: %s, default: {failover: {children: [main, main]}}}]"
 ROW = request("SET", "row", b"v" * 100_000)
@@ -75,6 +77,8 @@ def test_paused_readers_of_a_route_are_closed_and_the_others_are_served(route, c
         paused = connect(cleanup, protocol, route.front)
         paused.send((request("GET", "part") if protocol == "redis" else b"get part\r\n") * 100)
         wait_idle(route, route.backend)
+        time.sleep(PAUSED_READER_SECONDS)  # The proxy is also idle while it waits for a reader to count as paused.
+        wait_idle(route)
         assert all(client.get("page") == PAGE for _ in range(5))
 
 
