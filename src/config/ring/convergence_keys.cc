@@ -122,7 +122,7 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
       .default_text = "5m",
       .hint = kRepairIntervalHint,
       .doc = "Interval between purges of tombstones that all replicas have. A node purges sooner "
-             "if they are many, or about to fill its store."},
+             "if they are many or about to fill its store, and later if a large store has few."},
      kConvergenceField<&ConvergenceOptions::sweep_interval>},
     {{.name = "scrub_interval",
       .type = ValueType::Duration,
