@@ -102,6 +102,11 @@ std::string_view cut_text(std::string_view text, std::string& space) {
   return space;
 }
 
+std::string_view shown_value(const LogLine& line, const LogField& field, std::string& space) {
+  const bool is_hidden = field.is_client_data && !line.exposes_keys && !field.value.empty();
+  return is_hidden ? "(hidden without expose_keys)" : cut_text(field.value, space);
+}
+
 void compose_text(std::string& out, const LogLine& line) {
   std::string space;
   append_time(out, line.time);
@@ -112,7 +117,7 @@ void compose_text(std::string& out, const LogLine& line) {
   out += ": ";
   append_escaped(out, cut_text(line.message, space), false);
   for (const LogField& field : line.fields) {
-    const std::string_view value = cut_text(field.value, space);
+    const std::string_view value = shown_value(line, field, space);
     out += ' ';
     out += field.key;
     out += '=';
@@ -141,7 +146,7 @@ void compose_json(std::string& out, const LogLine& line) {
     out += ',';
     append_json_string(out, field.key);
     out += ':';
-    append_json_string(out, cut_text(field.value, space));
+    append_json_string(out, shown_value(line, field, space));
   }
   out += "}\n";
 }
@@ -209,6 +214,9 @@ class QueuedLog final : public Log {
   void set_level(LogLevel level) noexcept override {
     level_.store(level, std::memory_order_relaxed);
   }
+  void set_exposes_keys(bool exposes_keys) noexcept override {
+    exposes_keys_.store(exposes_keys, std::memory_order_relaxed);
+  }
   void flush() override { write_out(); }
 
   Result<void> reopen() override {
@@ -236,7 +244,8 @@ class QueuedLog final : public Log {
                       .level = level,
                       .room = room,
                       .message = message,
-                      .fields = {fields.begin(), fields.size()}});
+                      .fields = {fields.begin(), fields.size()},
+                      .exposes_keys = exposes_keys_.load(std::memory_order_relaxed)});
     const std::scoped_lock guard(mutex_);
     if (queue_.size() + line.size() > kLogQueueBytesMax) {
       lost_.fetch_add(1, std::memory_order_relaxed);
@@ -296,6 +305,7 @@ class QueuedLog final : public Log {
   const LogOptions options_;
   const TextSink sink_;  // Used if there is no file.
   std::atomic<LogLevel> level_;
+  std::atomic<bool> exposes_keys_{false};
   std::atomic<std::uint64_t> lost_{0};
   std::mutex mutex_;
   std::string queue_;               // Guarded by mutex_.

@@ -3,7 +3,8 @@
 // write() adds a line to a bounded queue, or drops and counts it if the queue is full. The control
 // thread calls flush() about every 50 ms and at exit. A pipe or a terminal never blocks flush();
 // what it does not accept stays queued. Code on the request path must use a LogThrottle, and no
-// caller may log a secret.
+// caller may log a secret. A key or a value can be a secret too, such as a session's, so callers
+// pass those as ClientData.
 //
 //   2026-01-02T03:04:05.678Z notice pool: backend refused the connection pool=alpha
 //   {"time":"2026-01-02T03:04:05.678Z","level":"notice","room":"pool","message":...,"pool":"alpha"}
@@ -53,14 +54,22 @@ std::optional<LogLevel> parse_log_level(std::string_view name) noexcept;
 
 enum class LogFormat : std::uint8_t { Text, Json };
 
+/// Bytes that may contain a client's key or value. The log hides them unless it exposes keys.
+struct ClientData {
+  std::string_view bytes;
+};
+
 /// One `key=value` of a line.
 /// It keeps views, so both texts must live until Log::write() has returned.
 struct LogField {
   LogField(std::string_view field_key, std::string_view field_value) noexcept
       : key(field_key), value(field_value) {}
+  LogField(std::string_view field_key, ClientData data) noexcept
+      : key(field_key), value(data.bytes), is_client_data(true) {}
 
   std::string_view key;
   std::string_view value;
+  bool is_client_data = false;
 };
 
 struct LogLine {
@@ -69,6 +78,7 @@ struct LogLine {
   std::string_view room;
   std::string_view message;
   std::span<const LogField> fields;
+  bool exposes_keys = false;
 };
 
 struct LogOptions {
@@ -98,6 +108,8 @@ class Log {
   }
   virtual bool is_on(LogLevel level) const noexcept = 0;
   virtual void set_level(LogLevel level) noexcept = 0;
+  /// Decides whether later lines show ClientData. A new log hides it.
+  virtual void set_exposes_keys(bool exposes_keys) noexcept = 0;
   /// Writes the queued lines, and reports any that were dropped since the last flush.
   virtual void flush() = 0;
   /// Flushes and reopens the file, for log rotation. After an error the old file stays in use.

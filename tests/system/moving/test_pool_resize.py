@@ -266,9 +266,13 @@ def test_a_move_keeps_both_of_two_different_values_and_names_the_key(kvferry, pr
     manual = Manual(protocol, servers)
     proxy, keys = with_leftovers(kvferry, protocol, servers, manual)
     during = manual.adapt(document_block(MANUAL, "resize-during"))
-    proxy.reload(during.replace("hash: xxh3", "hash: murmur").replace("murmur", "xxh3", 1))
+    during = during.replace("hash: xxh3", "hash: murmur").replace("murmur", "xxh3", 1)
+    proxy.reload(during)
     proxy.wait_log("cannot move all keys.*different values", PATIENCE_SECONDS)
-    named = set(re.findall(r"a key has two values key=(\S+)", proxy.log()))
+    assert not re.search(r"key:\d", proxy.log()) and 'two values key="(hidden without expose_keys)"' in proxy.log()
+    proxy.reload(during.replace("kvferry:\n", "kvferry:\n  expose_keys: true\n"))
+    proxy.wait_log("a key has two values key=key:", PATIENCE_SECONDS)
+    named = set(re.findall(r"a key has two values key=(key:\S+)", proxy.log()))
     values = []
     for server in servers:
         with protocol.connect(server.port) as direct:

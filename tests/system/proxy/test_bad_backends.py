@@ -46,6 +46,20 @@ LIES = {
 }
 
 
+@pytest.mark.parametrize("exposes", [False, True])
+def test_the_log_shows_a_malformed_reply_only_with_expose_keys(kvferry, fake_backend, exposes):
+    def serve(connection):
+        while True:
+            connection.send(b"VALUE session:secret 0 x\r\n" if connection.read_request().startswith(b"get") else b"MN\r\n")
+
+    backend = fake_backend(serve, hides_checks=True)
+    proxy = kvferry("kvferry: {expose_keys: %s}\n" % str(exposes).lower() + pool("main", [backend.port]))
+    with Wire(proxy.port()) as client:
+        assert not is_right(client, b"session:secret")
+    proxy.wait_log("backend failed")
+    assert ("session:secret" in proxy.log()) == exposes
+
+
 @pytest.mark.parametrize("lie", LIES.values(), ids=LIES.keys())
 def test_a_lying_reply_is_an_error_for_its_request_only(kvferry, fake_backend, lie):
     """The first connection lies once; every later answer, to anyone, is right."""

@@ -176,7 +176,7 @@ void KeyMover::fail_key(std::string_view key, std::string_view error) {
     const KeyBatch& batch = lister_.batch();
     setup_.log.write(
         base::LogLevel::Warning, "route", "a key has two values",
-        {{"key", key},
+        {{"key", base::ClientData{key}},
          {"database", std::to_string(batch.database)},
          {"old_server", snapshot_of(setup_.warm)->options.servers[batch.server].label}});
   }

@@ -20,7 +20,8 @@ void UnrepairableKeys::note(const Record& record, bool is_too_large) {
                              "let them run the commands that copy in pieces"
                            : "the store rejected a copied value; check its memory limit, and that "
                              "all stores have the same server version",
-              {{"key", record.key}, {"suppressed", std::to_string(throttle_.suppressed())}});
+              {{"key", base::ClientData{record.key}},
+               {"suppressed", std::to_string(throttle_.suppressed())}});
   }
 }
 

@@ -62,6 +62,7 @@ Observation::~Observation() = default;
 
 void Observation::configure(const config::ProcessOptions& process, bool has_c_peers) {
   const config::TracingOptions& tracing = process.tracing;
+  control_.log->set_exposes_keys(process.exposes_keys);
   hub_.configure({.keys = {.sampling = process.hot_keys.sampling,
                            .hot_threshold = process.hot_keys.hot_threshold,
                            .exposes_keys = process.exposes_keys},

@@ -330,12 +330,16 @@ void Worker::on_backend_failure(const backend::PoolOptions& pool,
   }
   std::string line = backend::failure_line(pool, server.label, failure);
   line.resize(line.size() - 2);  // Without its line end.
+  // Only the reply to a greeting is known to contain no key or value.
+  const std::string_view evidence = failure.evidence.substr(0, kEvidenceBytesMax);
   setup_.log->write(base::LogLevel::Warning, "pool", "backend failed",
                     {{"pool", pool.name},
                      {"backend", server.label},
                      {"kind", backend::failure_name(failure.kind)},
                      {"error", line},
-                     {"evidence", failure.evidence.substr(0, kEvidenceBytesMax)},
+                     failure.kind == call::FailureKind::Handshake
+                         ? base::LogField("evidence", evidence)
+                         : base::LogField("evidence", base::ClientData{evidence}),
                      {"suppressed", std::to_string(throttle.suppressed())}});
 }
 

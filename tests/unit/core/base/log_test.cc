@@ -46,6 +46,13 @@ std::string json_line(std::string_view message, std::initializer_list<LogField> 
   return composed(LogFormat::Json, LogLevel::Error, message, fields);
 }
 
+TEST(LogLine, HidesAClientsDataInBothFormats) {
+  const LogField field("key", ClientData{"session:secret"});
+  EXPECT_TRUE(text_line("lost", {field}).ends_with(" key=\"(hidden without expose_keys)\"\n"));
+  EXPECT_EQ(json_line("lost", {field}).find("secret"), std::string::npos);
+  EXPECT_TRUE(text_line("lost", {{"key", ClientData{}}}).ends_with(" key=\"\"\n"));
+}
+
 /// A directory that goes away with the test.
 class LogFile : public testing::Test {
  protected:

@@ -28,6 +28,7 @@ class LogRecorder final : public base::Log {
   }
   bool is_on(base::LogLevel /*level*/) const noexcept override { return true; }
   void set_level(base::LogLevel /*level*/) noexcept override {}
+  void set_exposes_keys(bool /*exposes_keys*/) noexcept override {}
   void flush() override {}
   base::Result<void> reopen() override { return {}; }
   std::uint64_t lost_lines() const noexcept override { return 0; }
