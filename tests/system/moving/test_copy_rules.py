@@ -11,6 +11,8 @@ import pytest
 from support.copy_sides import Sides
 from support.copying import (FAR, FOLLOWS, LIBRARY, Copying, Writer, assert_same, connect, contents, copy, every_type, send,
                              strings, url)
+from support.kvferry import pool
+from support.ports import free_port
 from support.process import wait_for
 from support.redis_cluster import RedisCluster
 from support.ring_backup import fails, succeeds
@@ -222,6 +224,22 @@ def test_items_with_memcached_flags_are_refused(sides, kind, store):
         assert client.ask_line(store) in (b"STORED\r\n", b"HD\r\n")
     for error in (copy(source, target, status=1), fails("restore", sides.ring(racks={"dc/a": 1}).nodes[0], url(source))):
         assert re.search("the key 'cart.*has a memcached client's flags.*Nothing was", error)
+
+
+@pytest.mark.parametrize("way", ["redis-listener", "pool"])
+def test_items_with_memcached_flags_are_refused_through_a_port_for_redis_clients(sides, way):
+    both, source = free_port(), free_port()
+    config = "cache: {protocol: store, listen: ['127.0.0.1:%d'%s]}\n"
+    if way == "pool":
+        sides.kvferry(config % (both, ""))
+        source = sides.kvferry(pool("pool", [both], protocol="redis", timeout=20000))
+    else:
+        sides.kvferry(config % (both, ", {address: '127.0.0.1:%d', protocol: redis}" % source))
+    with Wire(both) as client:
+        client.ask(b"set plain 0 0 2\r\nhi\r\n", b"STORED\r\n")
+        copy(source, sides.server())
+        client.ask(b"set cart 17 0 2\r\nhi\r\n", b"STORED\r\n")
+    assert re.search("the key 'cart.*has a memcached client's flags.*Nothing was", copy(source, sides.server(), status=1))
 
 
 @pytest.mark.parametrize("kind", ["durable", "durable-redis-ring"])

@@ -1,4 +1,4 @@
-// The errors with which our own stores refuse what Redis would accept.
+// The errors with which our own stores refuse what Redis would accept, and one reply of their own.
 //
 // Such an error can reach a client through a script, a ring's log or another process, which carry
 // only its bytes. The stores and the listeners therefore share these definitions.
@@ -17,6 +17,9 @@ namespace kvferry::redis {
 inline constexpr std::string_view kOnlyFirstDatabaseError =
     "ERR kvferry: a ring has only database 0 until it uses protocol 2 and a store is open; "
     "see `kvferry ring status`";
+
+/// The reply to OBJECT ENCODING for an item to which a memcached client has given flags.
+inline constexpr std::string_view kFlaggedEncoding = "memcached-flags";
 
 struct StoreRefusal {
   enum class Kind : std::uint8_t { Database, KeyLength, DataType };

@@ -68,7 +68,6 @@ class Side {
   std::string node_name(std::size_t node) const { return host_and_port(nodes_[node].url); }
   /// Whether the node is a primary of a cluster, but has no slot.
   bool is_spare(std::size_t node) const;
-  const SocketOptions& socket_options() const noexcept { return options_.connection.socket; }
   /// Opens a further connection, which the caller owns.
   RedisConnection open_connection(std::size_t node) const;
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/protocol/redis_commands/store_errors.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/stores/resp_text.h"
 #include "server/cli/backup/transfer_text.h"
@@ -38,6 +39,30 @@ convergence::Expiry expiry_after(std::int64_t ttl_ms) {
   const std::int64_t now =
       std::chrono::floor<base::Millis>(std::chrono::system_clock::now().time_since_epoch()).count();
   return ttl_ms < 0 ? ttl_ms : now + std::min(ttl_ms, INT64_MAX - now);
+}
+
+/// memcached's clients mark serialized and compressed values with flags, which no Redis command
+/// writes, so such items fail the source. Only database 0 of kvferry's stores can have them.
+void refuse_client_flags(Side& side, std::span<const std::string> keys) {
+  if (!side.is_source() || !side.is_kvferry() || side.database() != 0 || !side.is_sound()) {
+    return;
+  }
+  CommandBatch batch;
+  for (const std::string& key : keys) {
+    batch.add(key, {"OBJECT", "ENCODING", key});
+  }
+  side.exchange(batch);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const std::string& reply = batch.answer(i).reply;
+    if (reply.empty() || reply.starts_with('-')) {
+      side.reject("OBJECT ENCODING, which finds the flags of memcached's clients", reply);
+    } else if (resp::bulk_of(reply) == redis::kFlaggedEncoding) {
+      side.fail(SideFailure::Permanent,
+                key_text(0, keys[i]) +
+                    " has a memcached client's flags, which this command would lose; move such "
+                    "items with a warmup route and 'move: true'");
+    }
+  }
 }
 
 /// No encoding carries the lifetimes of a set's members, so they fail the side.
@@ -80,7 +105,7 @@ void ValueReader::read(std::span<const std::string> keys, const PieceSink& recei
       }
     }
   };
-  flags_.check(keys);
+  refuse_client_flags(side_, keys);
   std::vector<std::size_t> unread(keys.size());
   std::iota(unread.begin(), unread.end(), 0);
   for (unsigned attempt = 0; attempt < kReadAttemptsMax && !unread.empty(); ++attempt) {

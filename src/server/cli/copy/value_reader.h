@@ -16,7 +16,6 @@
 #include <string>
 #include <vector>
 
-#include "server/cli/copy/flag_probe.h"
 #include "server/cli/copy/key_sizes.h"
 #include "server/cli/copy/side.h"
 #include "server/cli/copy/value_piece.h"
@@ -74,7 +73,6 @@ class ValueReader {
 
   Side& side_;
   ValueForm form_;
-  FlagProbe flags_{side_};
 };
 
 }  // namespace kvferry::cli

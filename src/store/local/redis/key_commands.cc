@@ -5,6 +5,7 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/store_errors.h"
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/integer.h"
 #include "store/cache/store_hold.h"
@@ -95,7 +96,10 @@ StoreCommands::Look StoreCommands::look_at(Request& request, std::string_view ke
   struct Visit {
     Look look{};
     void on_item(const store::ItemView& item) {
-      look = {.is_found = true, .value_bytes = item.value_bytes, .exptime = item.exptime};
+      look = {.is_found = true,
+              .value_bytes = item.value_bytes,
+              .exptime = item.exptime,
+              .client_flags = item.client_flags};
     }
   };
   Visit visit;
@@ -126,6 +130,15 @@ void StoreCommands::count_existing(Request& request) {
 void StoreCommands::type(Request& request) {
   const bool is_found = look_at(request, request.args[1], Access::DoesNot).is_found;
   request.reply.simple(is_found ? "string" : "none");
+}
+
+void StoreCommands::encoding(Request& request) {
+  const Look look = look_at(request, request.args[2], Access::DoesNot);
+  if (look.is_found) {
+    request.reply.bulk(look.client_flags == 0 ? "raw" : redis::kFlaggedEncoding);
+  } else {
+    request.reply.null();
+  }
 }
 
 StoreCommands::Duplication StoreCommands::duplicate(Request& request, bool may_replace) {

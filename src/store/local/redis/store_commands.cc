@@ -112,6 +112,7 @@ StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) 
       {Id::Mget, &C::get_many},
       {Id::Mset, &C::set_many},
       {Id::Msetnx, &C::set_many_if_absent},
+      {Id::ObjectEncoding, &C::encoding},
       {Id::Persist, &C::persist},
       {Id::Pexpire, &C::expire},
       {Id::Pexpireat, &C::expire},
@@ -148,8 +149,17 @@ StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) 
   return kById[command.id];
 }
 
-const redis::Command* StoreCommands::find_runnable(std::span<const std::string_view> args) {
+const redis::Command* StoreCommands::find(std::span<const std::string_view> args) {
   const redis::Command* const command = redis::find_command(args.front());
+  if (command == nullptr || !command->is_container()) [[likely]] {
+    return command;
+  }
+  const redis::Command* const part = redis::resolve(args).command;
+  return handler_of(*part) != nullptr ? part : command;
+}
+
+const redis::Command* StoreCommands::find_runnable(std::span<const std::string_view> args) {
+  const redis::Command* const command = find(args);
   const bool is_runnable = command != nullptr && handler_of(*command) != nullptr &&
                            has_good_count(*command, args) &&
                            refusal_of_keys(*command, args).empty();
@@ -220,7 +230,7 @@ void StoreCommands::drop_overwritten(std::span<const std::string_view> args, std
 StoreCommands::Outcome StoreCommands::run(std::span<const std::string_view> args,
                                           std::uint32_t database, std::int64_t now_ms,
                                           resp::ReplyWriter& reply) {
-  const redis::Command* const command = args.empty() ? nullptr : redis::find_command(args.front());
+  const redis::Command* const command = args.empty() ? nullptr : find(args);
   if (command == nullptr) {
     return Outcome::Unknown;
   }

@@ -83,6 +83,8 @@ class StoreCommands {
   using Handler = void (StoreCommands::*)(Request&);
   /// Returns null if the store lacks `command`, which must be built in.
   static Handler handler_of(const redis::Command& command);
+  /// Returns the subcommand of `args` if the store has it, and otherwise the command, or null.
+  static const redis::Command* find(std::span<const std::string_view> args);
   /// Returns null if run() would refuse the request for its name, arity or keys.
   static const redis::Command* find_runnable(std::span<const std::string_view> args);
   /// Returns `args` with names in place of the keys. It is valid until the next call.
@@ -126,6 +128,7 @@ class StoreCommands {
   void remove(Request& request);
   void count_existing(Request& request);
   void type(Request& request);
+  void encoding(Request& request);
   void rename(Request& request);
   void copy(Request& request);
   void keys(Request& request);
@@ -184,6 +187,7 @@ class StoreCommands {
     bool is_found = false;
     std::uint64_t value_bytes = 0;
     base::Instant exptime = base::kNever;
+    std::uint32_t client_flags = 0;
   };
   /// Whether a lookup counts as an access, which protects the item from eviction.
   enum class Access : std::uint8_t { Counts, DoesNot };

@@ -115,6 +115,15 @@ TEST_F(StoreCommandsTest, ReportsItsOwnLimitsApartFromTheErrorsOfRedis) {
   EXPECT_EQ(run({"setnx", "k", huge}), StoreCommands::Outcome::Refused);
 }
 
+TEST_F(StoreCommandsTest, ObjectHasOnlyItsEncoding) {
+  EXPECT_EQ(ask("object encoding k"), "$-1\r\n");
+  ask("set k 1");
+  EXPECT_EQ(ask("OBJECT Encoding k"), "$3\r\nraw\r\n");
+  EXPECT_EQ(ask("object encoding"),
+            "-ERR wrong number of arguments for 'object|encoding' command\r\n");
+  EXPECT_TRUE(ask("object freq k").starts_with("-ERR unknown command 'object'"));
+}
+
 TEST_F(StoreCommandsTest, SaysWhereTheOtherCommandsOfRedisAre) {
   for (const std::string name : {"HSET", "LPUSH", "FCALL", "OBJECT"}) {
     const std::string reply = ask(name + " k");
