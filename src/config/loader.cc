@@ -83,16 +83,6 @@ class Loading {
     }
   }
 
-  /// Adds warning W14.
-  void warn_of_skipped_file(const std::string& path) {
-    state_.problems.add(
-        {.severity = Severity::Warning,
-         .code = "W14",
-         .where = {path},
-         .message = "this file is not read, because its name does not end with .yml",
-         .hint = "rename it, or move it out of the directory"});
-  }
-
   /// Opens the certificate and key files, which is why load_text() leaves this out.
   void check_tls() {
     for (const TlsUse& use : state_.tls_uses) {
@@ -105,7 +95,7 @@ class Loading {
     add_ipv4_listeners(taken_, model_);
     if (!state_.problems.has_errors()) {
       warn_of_loops(model_, state_);
-      warn_of_path_mistakes(model_, state_);
+      refuse_path_mistakes(model_, state_);
       check_users(model_, reads_files, state_);
     }
     Loaded loaded;
@@ -402,7 +392,10 @@ std::vector<std::string> expand(const std::string& path, Loading& loading) {
       files.push_back(entry->path().string());
     } else if (::strcasecmp(extension.c_str(), ".yml") == 0 ||
                ::strcasecmp(extension.c_str(), ".yaml") == 0) {
-      loading.warn_of_skipped_file(entry->path().string());
+      // Skipping the file could leave out the users, and so open every listener.
+      loading.fail_file(entry->path().string(),
+                        "the name of this file does not end with .yml; rename it, or move it out "
+                        "of the directory");
     }
   }
   std::sort(files.begin(), files.end());

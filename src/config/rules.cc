@@ -272,11 +272,11 @@ void check_slow_lane(const PoolDraft& pool, Reader& reader) {
 void check_redis_db(const PoolDraft& pool, Reader& reader) {
   if (pool.config.dialect == Dialect::Nutcracker && pool.config.is_redis() &&
       pool.config.redis_auth.is_set() && pool.config.options.redis.db_base != 0) {
-    reader.note(Severity::Warning, key_or_name(pool, "redis_db"), "W19", "redis_db",
-                "twemproxy ignores 'redis_db' beside 'redis_auth' and uses database 0, but kvferry "
-                "obeys it",
+    reader.fail(key_or_name(pool, "redis_db"), "E-range", "redis_db",
+                "twemproxy ignores 'redis_db' beside 'redis_auth' and uses database 0, so the "
+                "file does not say where the keys are",
                 "remove 'redis_db' to find the keys that twemproxy wrote, or add 'dialect: "
-                "kvferry' to keep it");
+                "kvferry' to use that database");
   }
 }
 

@@ -121,16 +121,17 @@ void warn_of_loops(const Model& model, LoadState& state) {
 std::optional<Problem> find_path_mistake(std::string_view path, const Problem& place) {
   constexpr std::string_view kStreams[] = {"-", "stdout", "stderr", "console", "syslog", "journal"};
   Problem problem = place;
-  problem.severity = Severity::Warning;
-  problem.code = "W32";
+  problem.severity = Severity::Error;
+  problem.code = "E-type";
   if (is_switch_word(path) || std::ranges::count(kStreams, path) != 0) {
     problem.message = fmt::format(
         "'{}' takes a path, so kvferry would create '{}' in its working "
         "directory",
         place.key, path);
-    problem.hint = place.key == "file"
-                       ? "write a path, or remove the key to log to standard error"
-                       : "write a path to use this feature, or remove the key to do without it";
+    problem.hint =
+        place.key == "file"
+            ? "write a path, or remove the key to log to standard error"
+            : "write a path such as ./NAME to use this feature, or remove the key to do without it";
   } else if (path.starts_with("~/") || (path.starts_with('$') && !path.starts_with("${"))) {
     problem.message =
         fmt::format("'{}' begins with '{}', which only a shell expands", place.key, path.front());
@@ -141,7 +142,7 @@ std::optional<Problem> find_path_mistake(std::string_view path, const Problem& p
   return problem;
 }
 
-void warn_of_path_mistakes(const Model& model, LoadState& state) {
+void refuse_path_mistakes(const Model& model, LoadState& state) {
   const auto check = [&state](std::string_view path, const Problem& place) {
     if (std::optional<Problem> problem = find_path_mistake(path, place)) {
       state.problems.add(*std::move(problem));

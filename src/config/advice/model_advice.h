@@ -16,11 +16,11 @@ namespace kvferry::config {
 /// pool. It compares addresses as they are written, and resolves no name.
 void warn_of_loops(const Model& model, LoadState& state);
 
-/// Returns a warning at `place` if kvferry would create `path` although its author meant something
+/// Returns an error at `place` if kvferry would create `path` although its author meant something
 /// else by it, as by `snapshot: false` or `file: stdout`.
 std::optional<Problem> find_path_mistake(std::string_view path, const Problem& place);
 
 /// Applies find_path_mistake() to the files and directories that the model has kvferry create.
-void warn_of_path_mistakes(const Model& model, LoadState& state);
+void refuse_path_mistakes(const Model& model, LoadState& state);
 
 }  // namespace kvferry::config

@@ -128,8 +128,10 @@ Problem problem_at_value(const Node& node, const Source& source) {
   return problem;
 }
 
-void warn_of_unexpanded(const std::vector<Node*>& values, const Source& source,
-                        ProblemList& problems) {
+/// A file without `kvferry:` may be another program's, which takes the text as it is. In any other
+/// file, the text could become a password that anyone can guess, or a prefix that tenants share.
+void report_unexpanded(Tree& tree, const Source& source, ProblemList& problems) {
+  const std::vector<Node*> values = values_with_references(tree);
   const auto found = std::ranges::find_if(values, [](const Node* node) {
     const std::string_view text = node->text;
     return parse_reference(text.substr(text.find(kReferenceStart))).has_value();
@@ -138,9 +140,10 @@ void warn_of_unexpanded(const std::vector<Node*>& values, const Source& source,
     return;
   }
   Problem problem = problem_at_value(**found, source);
-  problem.severity = Severity::Warning;
-  problem.code = kUnexpandedCode;
-  problem.message = "this value looks as if it names a variable, but is taken as it is written";
+  const bool is_own_file = tree.root()->find(kProcessKey) != nullptr;
+  problem.severity = is_own_file ? Severity::Error : Severity::Warning;
+  problem.code = is_own_file ? "E-env" : kUnexpandedCode;
+  problem.message = "this value looks as if it names a variable, but the file expands none";
   problem.hint =
       "add 'expand_env: true' under 'kvferry:' in this file to expand variables, or "
       "'expand_env: false' to keep the text";
@@ -205,7 +208,7 @@ Expansion expand_variables(std::string_view text, const VariableLookup& lookup,
 bool expand_environment(Tree& tree, const Source& source, ProblemList& problems) {
   const Node* const setting = find_expand_env(tree);
   if (setting == nullptr) {
-    warn_of_unexpanded(values_with_references(tree), source, problems);
+    report_unexpanded(tree, source, problems);
     return true;
   }
   // The reader reports a value that is neither true nor false.

@@ -20,7 +20,7 @@ namespace kvferry::config {
 
 /// The key of `kvferry:` that turns expansion on for its own file.
 inline constexpr std::string_view kExpandEnvKey = "expand_env";
-/// The code of the warning about a reference in a file without that key.
+/// The code of the warning about a reference in a file without `kvferry:`.
 inline constexpr std::string_view kUnexpandedCode = "W70";
 
 /// Returns the value of a variable, which is empty if it is not set.

@@ -111,9 +111,9 @@ def test_allow_in_a_ring_for_memcached_clients_says_that_it_has_no_effect(tmp_pa
     assert done.returncode == 0 and "'allow' has no effect on memcached clients" in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize("keys, warns", [("redis_auth: secret, redis_db: 10", True), ("redis_db: 10", False),
-                                         ("redis_auth: secret, redis_db: 0", False),
-                                         ("redis_auth: secret, redis_db: 10, dialect: kvferry", False)])
-def test_a_database_that_twemproxy_ignores_gets_a_warning(keys, warns, tmp_path):
+@pytest.mark.parametrize("keys, is_refused", [("redis_auth: secret, redis_db: 10", True), ("redis_db: 10", False),
+                                              ("redis_auth: secret, redis_db: 0", False),
+                                              ("redis_auth: secret, redis_db: 10, dialect: kvferry", False)])
+def test_a_database_that_twemproxy_ignores_is_refused(keys, is_refused, tmp_path):
     done = check(tmp_path, "a: {listen: '127.0.0.1:22121', redis: true, timeout: 400, servers: ['h:6379:1'], %s}\n" % keys)
-    assert done.returncode == 0 and ("twemproxy ignores 'redis_db'" in done.stderr) == warns, done.stderr
+    assert (done.returncode != 0) == ("twemproxy ignores 'redis_db'" in done.stderr) == is_refused, done.stderr

@@ -90,11 +90,11 @@ def test_a_space_behind_a_token_is_named(tmp_path):
     assert "has a space at its end" in run("check", file).stderr
 
 
-def test_a_skipped_file_of_a_directory_is_named(tmp_path):
+def test_a_directory_with_a_file_that_would_be_skipped_is_refused(tmp_path):
     (tmp_path / "a.yml").write_text(TWO_POOLS)
     (tmp_path / "b.yaml").write_text(TWO_POOLS)
     done = run("check", tmp_path)
-    assert done.returncode == 0 and "b.yaml: warning: this file is not read" in done.stderr
+    assert done.returncode == 1 and "b.yaml: error: the name of this file does not end with .yml" in done.stderr
 
 
 def test_a_list_of_keys_may_have_a_byte_order_mark_and_crlf(tmp_path):

@@ -49,9 +49,14 @@ def test_a_file_without_the_key_keeps_its_text_and_gets_a_warning(tool):
     assert codes(tool("check --json", "kvferry: {expand_env: false}\n" + text)) == []
 
 
+def test_a_file_of_kvferry_must_say_whether_it_expands(tool):
+    done = tool("check --json", "kvferry:\n  admin: {listen: '127.0.0.1:9115', token: '${KVF_A}'}\n" + POOL, KVF_A="x")
+    assert (done.returncode, codes(done)) == (1, ["E-env"])
+
+
 def test_each_file_decides_for_itself(tool):
     first = ON + "  slowlog_us: ${KVF_A}\n"
-    shown = tool("config show", first, ON + POOL + "  timeout: ${KVF_A}ms\n", "kvferry:\n  run_as: ${KVF_A}\n", KVF_A="77").stdout
+    shown = tool("config show", first, ON + POOL + "  timeout: ${KVF_A}ms\n", "kvferry:\n  expand_env: false\n  run_as: ${KVF_A}\n", KVF_A="77").stdout
     assert "slowlog_us: 77\n" in shown and "timeout: 77ms\n" in shown and 'run_as: "${KVF_A}"\n' in shown
 
 

@@ -234,15 +234,16 @@ TEST(Loader, RefusesPoolsAndAddressesThatAreInTwoFiles) {
 }
 
 TEST(Loader, ReadsRedisPoolsAsTwemproxyMeansThem) {
-  const std::string text =
-      std::string(kMinimal) + "  redis: true\n  redis_auth: pw\n  redis_db: 3\n";
-  const Loaded loaded = load_text("t.yml", text);
+  const std::string text = std::string(kMinimal) + "  redis: true\n";
+  const Loaded loaded = load_text("t.yml", text + "  redis_auth: pw\n");
   ASSERT_TRUE(loaded.model) << loaded.text();
   EXPECT_TRUE(loaded.model->pools[0].is_redis());
   EXPECT_EQ(loaded.model->pools[0].redis_auth, (Secret{Secret::Kind::Text, "pw"}));
   EXPECT_EQ(loaded.model->pools[0].options.protocol, backend::Protocol::Redis);
   EXPECT_EQ(loaded.model->pools[0].options.redis.databases, 1U);
-  EXPECT_EQ(loaded.model->pools[0].options.redis.db_base, 3U);
+  const Loaded selecting = load_text("t.yml", text + "  redis_db: 3\n");
+  ASSERT_TRUE(selecting.model) << selecting.text();
+  EXPECT_EQ(selecting.model->pools[0].options.redis.db_base, 3U);
 }
 
 TEST(Loader, PoolsAreEqualWhereverTheyStand) {

@@ -108,8 +108,8 @@ TEST(Advice, WarnsOfAPoolThatReachesItself) {
   });
 }
 
-TEST(Advice, WarnsOfAWordInPlaceOfAPathOrAPassword) {
-  expect_warnings({
+TEST(Advice, RefusesAWordInPlaceOfAPath) {
+  expect_errors({
       {store("store: {snapshot: false}"), "would create 'false'",
        store("store: {snapshot: ./false}")},
       {store("log: {file: stdout}"), "standard error", store("")},
@@ -117,6 +117,11 @@ TEST(Advice, WarnsOfAWordInPlaceOfAPathOrAPassword) {
       {pool("protocol: store, durable: none"), "would create 'none'", store("")},
       {node("servers: [h:2:1], convergence: on, hint_dir: off"), "would create 'off'",
        node("servers: [h:2:1], convergence: on")},
+  });
+}
+
+TEST(Advice, WarnsOfAWordInPlaceOfAPassword) {
+  expect_warnings({
       {redis("redis_auth: false"), "remove the key", redis("")},
       {redis("redis_auth: /dev/null"), "write file: before it", redis("redis_auth: /no/such")},
   });

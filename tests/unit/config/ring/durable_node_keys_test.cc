@@ -31,8 +31,8 @@ TEST_F(DurableNodeKeys, MeanTheSameInBothSpellings) {
   const LoadedServerFiles plain = load("durable: /data");
   EXPECT_EQ(plain.loaded.text(), "");
   EXPECT_TRUE(plain.loaded.model == load("data_store: noxu, noxu_path: /data").loaded.model);
-  EXPECT_EQ(problems("durable: false"), "W32 durable");
-  EXPECT_EQ(problems("data_store: noxu, noxu_path: false"), "W32 noxu_path");
+  EXPECT_EQ(problems("durable: false"), "E-type durable");
+  EXPECT_EQ(problems("data_store: noxu, noxu_path: false"), "E-type noxu_path");
 }
 
 TEST_F(DurableNodeKeys, NeedAPathAndNoOtherStore) {

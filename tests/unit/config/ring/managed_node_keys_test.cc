@@ -19,7 +19,7 @@ TEST_F(ManagedNodeKeys, RefuseASecondStore) {
 
 TEST_F(ManagedNodeKeys, ReportBadValues) {
   EXPECT_EQ(problems("managed: ''"), "E-missing managed");
-  EXPECT_EQ(problems("managed: true"), "W32 managed");
+  EXPECT_EQ(problems("managed: true"), "E-type managed");
   EXPECT_EQ(problems("managed: /d, managed_config: [appendonly no]"), "E-range managed_config");
   EXPECT_EQ(problems("managed: /d, managed_config: [{hz: 1}]"), "E-range managed_config");
 }
