@@ -17,6 +17,7 @@ POOL = """kvferry:
   workers: 1
 bench:
   protocol: redis
+  subscriber_connections: shared
   listen: 127.0.0.1:%d
   timeout: 10s
   servers: ["127.0.0.1:@backend@"]

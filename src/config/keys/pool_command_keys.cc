@@ -92,9 +92,10 @@ constexpr Key<Pool> kPoolCommandKeys[] = {
      kRedisField<&backend::RedisOptions::splits_msetnx>},
     {{.name = "keyless_scripts",
       .type = ValueType::Enum,
-      .default_text = "first",
-      .doc = "Where scripts and functions without keys run: on the `first` live server, on `any` "
-             "in rotation, or on `all`, returning the first server's reply if none fails.",
+      .default_text = "refuse",
+      .doc = "Where a pool of several shards runs scripts and functions without keys: on the "
+             "`first` live server, on `any` in rotation, or on `all`, returning the first server's "
+             "reply if none fails.",
       .choices = kKeylessScriptsWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::keyless_scripts>},
@@ -129,7 +130,7 @@ constexpr Key<Pool> kPoolCommandKeys[] = {
      kRedisField<&backend::RedisOptions::wait_max>},
     {{.name = "scan_strict",
       .type = ValueType::Bool,
-      .default_text = "false",
+      .default_text = "true",
       .doc = "Whether `SCAN` refuses a cursor that was issued for another server list. Otherwise "
              "it continues, and may miss keys.",
       .scope = Scope::RedisServers},

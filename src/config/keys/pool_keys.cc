@@ -415,7 +415,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .most = kMillion,
       .default_text = "4096",
       .doc = "Maximum connections reserved for `WATCH` and blocking commands, per server and "
-             "worker; more such commands fail.",
+             "worker, and likewise for subscribers; more such commands fail.",
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::max_pins>},
     {{.name = "max_blocked",
@@ -516,7 +516,7 @@ constexpr Key<Pool> kOurKeys[] = {
       write_latency_monitors}},
     {{.name = "on_gap",
       .type = ValueType::Enum,
-      .default_text = "resubscribe",
+      .default_text = "disconnect",
       .doc = "Whether subscribers that may have missed messages stay subscribed or are closed.",
       .choices = kOnGapWords,
       .scope = Scope::RedisServers},
@@ -531,9 +531,9 @@ constexpr Key<Pool> kOurKeys[] = {
      kRedisField<&backend::RedisOptions::subscribe_on>},
     {{.name = "subscriber_connections",
       .type = ValueType::Enum,
-      .default_text = "shared",
-      .doc = "`dedicated` gives each subscriber its own server connections, so that `PUBLISH` and "
-             "`PUBSUB NUMSUB` count correctly.",
+      .default_text = "dedicated",
+      .doc = "`dedicated` gives each subscriber its own server connections. With `shared`, a "
+             "worker's subscribers use one, so `PUBLISH` and `PUBSUB NUMSUB` count too few.",
       .choices = kSubscriberConnectionsWords,
       .scope = Scope::RedisServers},
      kRedisField<&backend::RedisOptions::subscriber_connections>},

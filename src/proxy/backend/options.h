@@ -80,9 +80,9 @@ struct RedisOptions {
   std::optional<std::uint32_t> version_db{};
   SameSlot same_slot = SameSlot::Backend;
   ErrorDetail error_detail = ErrorDetail::Pool;
-  OnGap on_gap = OnGap::Resubscribe;
+  OnGap on_gap = OnGap::Disconnect;
   SubscribeOn subscribe_on = SubscribeOn::All;
-  SubscriberConnections subscriber_connections = SubscriberConnections::Shared;
+  SubscriberConnections subscriber_connections = SubscriberConnections::Dedicated;
   base::Millis broadcast_timeout{5000};  // For the replies of all backends together.
   std::uint64_t max_merge_bytes = std::uint64_t{64} << 20;  // The size limit of one merged reply.
   std::uint32_t max_pins = 4096;                   // Pinned connections per backend and worker.
@@ -90,12 +90,12 @@ struct RedisOptions {
   std::vector<LatencyMonitor> latency_monitors{};  // In addition to the one for all commands.
   std::uint32_t split_batch = 0;  // Keys in each part of a split command; 0: no limit.
   bool splits_msetnx = false;     // MSETNX is split too, and is then not atomic.
-  KeylessScripts keyless_scripts = KeylessScripts::First;
+  KeylessScripts keyless_scripts = KeylessScripts::Refuse;
   std::uint64_t script_cache_bytes = std::uint64_t{16} << 20;  // Script bodies kept for EVALSHA.
   bool syncs_functions = false;  // A new or restarted backend receives the functions of another.
   bool serves_wait = false;      // WAIT is sent to the backends instead of being refused.
   base::Millis wait_max{1000};   // The longest time that WAIT may block.
-  bool is_scan_strict = false;   // SCAN refuses cursors from a different set of backends.
+  bool is_scan_strict = true;    // SCAN refuses cursors from a different set of backends.
   AuthMode auth_mode = AuthMode::Proxy;
   std::uint32_t max_user_lanes = 64;  // Users with open connections, per worker.
   bool is_of_client = false;          // The credentials are a client's. This is not a setting.

@@ -85,7 +85,7 @@ def test_notifications_come_once_from_each_primary(kvferry, cluster, command, na
 
 
 def test_shard_channels_follow_their_slots(kvferry, cluster):
-    proxy = kvferry(cluster_config(cluster, **STALE_MAP))
+    proxy = kvferry(cluster_config(cluster, on_gap="resubscribe", **STALE_MAP))
     names = ["shard%d" % number for number in range(8)]
     subscriber, client = subscribe(proxy, "SSUBSCRIBE", *names), connect(proxy)
     for _ in range(2):
@@ -224,7 +224,7 @@ def test_wait_counts_the_replicas_that_have_the_write(kvferry, cluster):
 
 @pytest.mark.parametrize("kills", [False, True], ids=["manual", "killed"])
 def test_everything_carries_on_after_a_failover(kvferry, cluster, kills):
-    proxy = kvferry(one_worker(cluster_config(cluster, refresh_interval="200ms")))
+    proxy = kvferry(one_worker(cluster_config(cluster, refresh_interval="200ms", on_gap="resubscribe")))
     old = cluster.primaries[0]
     new, = cluster.replicas_of(old)
     name = cluster.key_on(old, "name")

@@ -186,7 +186,7 @@ def test_a_scan_step_that_a_failover_overtakes_misses_no_key(kvferry, cleanup, s
 def test_a_subscriber_and_a_blocked_client_follow_the_failover_of_a_group(kvferry, start):
     old, new = start(), start()
     new.follow(old)
-    proxy = kvferry(one_worker(groups_config([[old, new]], role_source="probe", refresh_interval="50ms")))
+    proxy = kvferry(one_worker(groups_config([[old, new]], role_source="probe", refresh_interval="50ms", on_gap="resubscribe")))
     client, subscriber, blocked = (connect(proxy) for _ in range(3))
     assert subscriber.value("SUBSCRIBE", "news")[2] == 1
     block(blocked, old, "BLPOP", "queue", 0)

@@ -224,7 +224,7 @@ class Listeners(threading.Thread):
 def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup, count):
     servers = [redis_server(), redis_server()]
     admin = free_port()
-    port = kvferry(with_admin(redis_pool(servers, timeout="2s"), admin)).port()
+    port = kvferry(with_admin(redis_pool(servers, timeout="2s", on_gap="resubscribe", subscriber_connections="shared"), admin)).port()
     channels = ["%d:c" % (number * 7919 % 100_000) for number in range(20)]
     listeners = Listeners(port, [random.sample(channels, 3) if count > 8 else channels for _ in range(count)])
     cleanup.add(listeners.close)
@@ -262,14 +262,6 @@ def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup
     assert metric(admin, "kvferry_pubsub_gaps_total") == workers
 
 
-def test_clients_are_closed_after_a_loss_where_the_pool_says_so(kvferry, redis_server, redis_wire):
-    server = redis_server()
-    client = redis_wire(kvferry(redis_pool([server], on_gap="disconnect")).port())
-    subscribe(client, "a")
-    server.kill()
-    assert client.receive_all() == b""
-
-
 def test_who_subscribes_while_a_server_is_away_is_told(kvferry, redis_server, redis_wire):
     server = redis_server()
     port = kvferry(redis_pool([server], timeout=500)).port()
@@ -286,7 +278,7 @@ def test_who_subscribes_while_a_server_is_away_is_told(kvferry, redis_server, re
 def test_subscriptions_survive_a_reload(kvferry, redis_server, redis_wire):
     servers = [redis_server(), redis_server()]
     port = free_port()
-    proxy = kvferry(pool("main", [servers[0].port], port=port, protocol="redis"), ports=[port])
+    proxy = kvferry(pool("main", [servers[0].port], port=port, protocol="redis", on_gap="resubscribe"), ports=[port])
     channels = ["%d:c" % (number * 7919 % 100_000) for number in range(20)]
     client, publisher = redis_wire(port), redis_wire(port)
     subscribe(client, *channels)
@@ -305,7 +297,7 @@ def test_subscriptions_survive_a_reload(kvferry, redis_server, redis_wire):
     hear_all()
     for ports in ([server.port for server in servers], [servers[1].port]):
         applied = proxy.log().count("configuration applied")
-        proxy.reload(pool("main", ports, port=port, protocol="redis"))
+        proxy.reload(pool("main", ports, port=port, protocol="redis", on_gap="resubscribe"))
         wait_for(lambda seen=applied: proxy.log().count("configuration applied") > seen, 5, "the reload")
         hear_all()
     applied = proxy.log().count("configuration applied")

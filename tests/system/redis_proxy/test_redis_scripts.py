@@ -161,21 +161,35 @@ def test_large_arguments(port, two, redis_wire):
     client.expect_in_step()
 
 
-@pytest.mark.parametrize("rule", ["first", "any", "all", "refuse"])
+@pytest.mark.parametrize("rule", ["first", "any", "all", "refuse", "default"])
 def test_scripts_without_keys(kvferry, two, redis_wire, rule):
-    client = redis_wire(kvferry(one_worker(config(two, keyless_scripts=rule))).port())
+    client = redis_wire(kvferry(one_worker(config(two, **({} if rule == "default" else {"keyless_scripts": rule})))).port())
     for server in two:
         server.client().value("SET", "me", server.port)
     who = "return redis.call('GET', 'me')"
     ports = [str(server.port).encode() for server in two]
     answers = [client.value("EVAL", who, 0) for _ in range(4)]
-    if rule == "refuse":
-        assert {str(answer) for answer in answers} == {"ERR kvferry: a script without keys is refused by the proxy (pool main)"}
+    if rule in ("refuse", "default"):
+        assert {str(answer) for answer in answers} == {
+            "ERR kvferry: a script without keys is refused by the proxy, because it would see only one shard; "
+            "declare its keys, or set keyless_scripts in the pool (pool main)"}
     else:
         assert answers == (ports * 2 if rule == "any" else [ports[0]] * 4)
     client.value("EVAL", "return redis.call('SET', 'seen', '1')", 0)
     seen = [server.client().value("EXISTS", "seen") for server in two]
-    assert sum(seen) == {"first": 1, "any": 1, "all": 2, "refuse": 0}[rule]
+    assert sum(seen) == {"first": 1, "any": 1, "all": 2, "refuse": 0, "default": 0}[rule]
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize("servers", [1, 2])
+def test_no_form_of_a_script_without_keys_runs_on_a_part_of_the_keys(kvferry, two, redis_wire, servers, in_transaction):
+    client = redis_wire(kvferry(config(two[:servers])).port())
+    sha = client.value("SCRIPT", "LOAD", "return 'hello'")
+    assert client.value("FUNCTION", "LOAD", LIBRARY % ("lib", "hi", "hello")) == b"lib"
+    for call in (("EVAL", "return 'hello'"), ("EVAL_RO", "return 'hello'"), ("EVALSHA", sha), ("EVALSHA_RO", sha), ("FCALL", "hi")):
+        commands = [("MULTI",), (*call, 0), ("EXEC",)] if in_transaction else [(*call, 0)]
+        replies = b"".join(client.command(*command) for command in commands)
+        assert (b"hello" in replies, b"without keys is refused" in replies) == (servers == 1, servers == 2), call
 
 
 def test_functions_are_on_all_servers(port, two, redis_wire):

@@ -19,7 +19,8 @@ def fixture_fleet(tmp_path):
 
 @pytest.mark.parametrize("kills", [False, True], ids=["manual", "killed"])
 def test_everything_carries_on_after_a_failover(fleet, kvferry, kills):
-    proxy = kvferry(one_worker(sentinel_config(fleet)))  # All clients then see the failover at the same moment.
+    # With one worker, all clients see the failover at the same moment.
+    proxy = kvferry(one_worker(sentinel_config(fleet, on_gap="resubscribe")))
     old = fleet.primary()
     client, blocked, watcher, subscriber = (connect(proxy) for _ in range(4))
     keys = {b"key%d" % number for number in range(500)}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.kvferry import pool
+from support.kvferry import one_worker, pool
 from support.process import wait_for
 from support.redis import value_of
 
@@ -44,10 +44,9 @@ def test_a_channel_does_not_depend_on_a_server_that_does_not_own_it(kvferry, red
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_dedicated_connections_count_the_subscribers_of_all_proxies(kvferry, redis_server, redis_wire, count):
+def test_a_pool_counts_the_subscribers_of_all_proxies(kvferry, redis_server, redis_wire, count):
     servers = [redis_server() for _ in range(count)]
-    config = pool("main", [server.port for server in servers], protocol="redis", subscriber_connections="dedicated",
-                  timeout="30s")
+    config = pool("main", [server.port for server in servers], protocol="redis", timeout="30s")
     ports = [kvferry(config).port() for _ in range(2)]
     subscribers = [subscriber_of(redis_wire, port) for port in ports * 3]
     clients = [redis_wire(port) for port in ports]
@@ -75,3 +74,37 @@ def test_a_subscriber_keeps_its_connection_when_the_mode_changes(kvferry, redis_
     assert redis_wire(proxy.port()).value("PUBLISH", "news", "x") == 1
     assert value_of(subscriber.receive_reply()) == [b"message", b"news", b"x"]
     assert subscriber.value("UNSUBSCRIBE") == [b"unsubscribe", b"news", 0]
+
+
+@pytest.mark.parametrize("verb", ["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"])
+@pytest.mark.parametrize("loss", ["connection", "server"])
+def test_a_subscriber_that_may_miss_a_message_is_closed(kvferry, redis_server, redis_wire, verb, loss):
+    server = redis_server()
+    subscriber = subscriber_of(redis_wire, kvferry(pool("main", [server.port], protocol="redis", timeout="30s")).port(), verb=verb)
+    if loss == "server":
+        server.kill()
+    else:
+        assert redis_wire(server.port).value("CLIENT", "KILL", "TYPE", "pubsub") == 1
+    assert subscriber.receive_all() == b""
+
+
+def test_a_subscriber_stays_through_a_reload_and_the_loss_of_other_connections(kvferry, redis_server, redis_wire):
+    servers = [redis_server() for _ in range(2)]
+    ports = [server.port for server in servers]
+    proxy = kvferry(pool("main", ports, protocol="redis", timeout="30s"))
+    subscriber, client = subscriber_of(redis_wire, proxy.port()), redis_wire(proxy.port())
+    proxy.reload(pool("main", ports, protocol="redis", timeout="20s"))
+    proxy.wait_log("configuration applied version=2")
+    for port in ports:
+        redis_wire(port).value("CLIENT", "KILL", "TYPE", "normal")
+    wait_for(lambda: client.value("PUBLISH", "news", "x") == 1, 10, "the pool publishes again")
+    assert value_of(subscriber.receive_reply()) == [b"message", b"news", b"x"]
+
+
+def test_a_worker_takes_as_many_subscribers_as_max_pins(kvferry, redis_server, redis_wire):
+    port = kvferry(one_worker(pool("main", [redis_server().port], protocol="redis", max_pins=2, timeout="30s"))).port()
+    first, _, third = subscriber_of(redis_wire, port), subscriber_of(redis_wire, port), redis_wire(port)
+    assert third.command("SUBSCRIBE", "news").startswith(b"-OVERLOAD kvferry: too many subscribers; raise max_pins")
+    assert first.value("SUBSCRIBE", "sports") == [b"subscribe", b"sports", 2]
+    first.close()
+    wait_for(lambda: third.value("SUBSCRIBE", "news") == [b"subscribe", b"news", 1], 10, "there is room again")

@@ -25,7 +25,8 @@ inline constexpr std::string_view kCrossSlotWithoutTagsError =
     "CROSSSLOT Keys in request don't hash to the same slot; this pool ignores hash tags until it "
     "has hash_tag: \"{}\", which moves the existing keys with a tag";
 inline constexpr std::string_view kKeylessError =
-    "ERR kvferry: a script without keys is refused by the proxy";
+    "ERR kvferry: a script without keys is refused by the proxy, because it would see only one "
+    "shard; declare its keys, or set keyless_scripts in the pool";
 
 class KeyPlacer {
  public:

@@ -25,6 +25,8 @@ static_assert(ScanPositions::kNumberBits == ScanCursor::kFingerprintShift);
 
 constexpr std::string_view kOver = "*2\r\n$1\r\n0\r\n*0\r\n";
 constexpr std::string_view kBadCursor = "-ERR invalid cursor\r\n";
+constexpr std::string_view kOutdatedCursor =
+    "-ERR invalid cursor (kvferry: the pool's servers or slots have changed; start again at 0)\r\n";
 
 /// Restarts the shard if its server has changed, because another server's cursor is meaningless.
 /// That repeats keys but misses none. If slots have moved too, the order of the shards may differ,
@@ -67,12 +69,12 @@ void RedisScan::start(const PoolContext& context, const Kept& kept, RedisShared&
   const ScanOrder order = scan_order(kept.snapshot());
   const std::uint32_t fingerprint = order.fingerprint;
   const bool is_of_others = position && *number != 0 && position->fingerprint != fingerprint;
-  if (!position || (is_of_others && kept.options().redis.is_scan_strict)) {
-    call::answer(parent, kBadCursor, ReplyCode::ServerError);
-    return;
-  }
   if (is_of_others) {
     shared.counts.add(RedisEvent::ScanTopologyBreak);
+  }
+  if (!position || (is_of_others && kept.options().redis.is_scan_strict)) {
+    call::answer(parent, position ? kOutdatedCursor : kBadCursor, ReplyCode::ServerError);
+    return;
   }
   if (has_tags) {
     check_server_tag(kept.snapshot(), order, *position);

@@ -2,8 +2,8 @@
 // client's cursor names, and translates the cursor in the reply (scan_cursor.h). Shards are scanned
 // one after another, and the cursor is 0 after the last. COUNT, MATCH and TYPE are passed on.
 //
-// A cursor from a different set of shards is accepted, but the scan may then miss or repeat keys.
-// With `scan_strict` it is refused. After a failover the shard is scanned again from its start
+// A cursor from a different set of shards is refused, because the scan could miss keys, unless
+// `scan_strict` is off. After a failover the shard is scanned again from its start
 // (fleet/scan_order.h).
 //
 // Lifetime:  from start() to the last part of the parent's reply.

@@ -20,7 +20,7 @@ namespace kvferry::pool {
 enum class RedisEvent : std::uint8_t {
   ScriptLoaded,       // A script was loaded into a server for EVALSHA.
   ScriptMissing,      // A client received NOSCRIPT.
-  ScanTopologyBreak,  // SCAN continued with a cursor from a different set of servers.
+  ScanTopologyBreak,  // SCAN was sent a cursor from a different set of servers.
   PartialNull,        // A reply has nulls or a smaller sum because a server failed.
   FunctionsCopied,    // Functions were copied from one server to another.
   UserOpened,         // Connections were opened for a user (auth_mode: passthrough).

@@ -12,9 +12,9 @@
 // receives what is published after the reply. It fails without the owners, and waits for the other
 // servers for at most kOtherServersWait.
 //
-// When a server is lost, the hub either subscribes to its channels again (`on_gap: resubscribe`) or
-// closes their sessions (`disconnect`). Messages that are published in between are lost, as with
-// Redis.
+// When a server is lost, the hub closes the sessions of its channels, as the server would, so that
+// they know of the gap. With `on_gap: resubscribe` it subscribes to those channels again instead,
+// and the messages that are published in between are lost.
 //
 // A Redis Cluster has other rules, which redis_hub_cluster.cc states.
 //

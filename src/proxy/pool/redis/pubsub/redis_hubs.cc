@@ -2,7 +2,16 @@
 
 #include <utility>
 
+#include "proxy/backend/failure_text.h"
+
 namespace kvferry::pool {
+namespace {
+
+constexpr backend::Failure kTooManySubscribers{
+    .kind = call::FailureKind::Overload,
+    .detail = "too many subscribers; raise max_pins, or set subscriber_connections: shared"};
+
+}  // namespace
 
 RedisHubs::RedisHubs(const PoolContext& context, RedisHub::Kept& kept)
     : context_(context),
@@ -37,6 +46,10 @@ void RedisHubs::subscribe(call::Subscriber& subscriber, call::ChannelKind kind,
       kept_.options().redis.subscriber_connections == backend::SubscriberConnections::Dedicated;
   if (wants_dedicated && !is_retired_ && !subscriber.hears_any() &&
       !dedicated_.contains(&subscriber)) {
+    if (dedicated_.size() >= kept_.options().redis.max_pins) {
+      subscriber.on_subscribed(backend::failure_line(kept_.options(), {}, kTooManySubscribers));
+      return;
+    }
     add_dedicated(subscriber);
   }
   hub_of(subscriber).subscribe(subscriber, kind, names);

@@ -3,7 +3,8 @@
 //
 // With `subscriber_connections: shared` that is one hub for all. With `dedicated` each subscriber
 // has a hub, and so connections, of its own; the servers then count subscribers exactly, whichever
-// proxy they use. A subscriber keeps its hub over a reload, for as long as it is subscribed.
+// proxy they use. There are at most `max_pins` such hubs. A subscriber keeps its hub over a reload,
+// for as long as it is subscribed.
 //
 // Threads:   one worker.
 #pragma once

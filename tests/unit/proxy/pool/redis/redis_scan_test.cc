@@ -167,6 +167,8 @@ TEST_P(RedisScanTest, ACursorOfOtherServersGoesOnOrIsRefused) {
   const std::string cursor = split(begin.bytes).first;
   ScanCursor other = ScanCursor::of(*ScanCursor::read(cursor));
   other.fingerprint = (other.fingerprint + 1) % ScanCursor::kFingerprints;
+  options_.redis.is_scan_strict = false;
+  pool_->apply(snapshot_ = snapshot());
   const auto breaks = [this] { return redis_->counts.get(RedisEvent::ScanTopologyBreak); };
   for (const std::string& asked : {cursor, std::to_string(other.number())}) {
     Outcome& scan = send({"SCAN", asked});
@@ -177,14 +179,15 @@ TEST_P(RedisScanTest, ACursorOfOtherServersGoesOnOrIsRefused) {
   }
   options_.redis.is_scan_strict = true;
   pool_->apply(snapshot_ = snapshot());
-  EXPECT_EQ(send({"SCAN", std::to_string(other.number())}).bytes, "-ERR invalid cursor\r\n");
+  EXPECT_TRUE(send({"SCAN", std::to_string(other.number())})
+                  .bytes.starts_with("-ERR invalid cursor (kvferry: the pool's servers"));
   for (const std::string& asked : {cursor, std::string("0")}) {
     Outcome& scan = send({"SCAN", asked});
     expect_received(0, resp({"SCAN", asked == "0" ? "0" : "7"}));
     reply(0, step("0", {}));
     ASSERT_TRUE(wait_for(scan));
   }
-  EXPECT_EQ(breaks(), 1U);
+  EXPECT_EQ(breaks(), 2U);
 }
 
 TEST_P(RedisScanTest, ErrorsAndOtherRepliesEndTheStep) {

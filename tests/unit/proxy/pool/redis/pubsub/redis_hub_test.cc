@@ -39,7 +39,11 @@ class Listener final : public call::Subscriber {
 
 class RedisHubTest : public RedisPoolRig {
  protected:
-  RedisHubTest() { options_.redis.subscribe_on = backend::SubscribeOn::Owner; }
+  RedisHubTest() {
+    options_.redis.subscribe_on = backend::SubscribeOn::Owner;
+    options_.redis.subscriber_connections = backend::SubscriberConnections::Shared;
+    options_.redis.on_gap = backend::OnGap::Resubscribe;
+  }
 
   void subscribe(Listener& listener, const Words& names, ChannelKind kind = ChannelKind::Channel) {
     listener.hub = pool_->hub();
