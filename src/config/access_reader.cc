@@ -1,18 +1,16 @@
 #include "config/access_reader.h"
 
 #include <algorithm>
-#include <array>
 #include <fmt/format.h>
 #include <optional>
 #include <utility>
 
-#include "config/advice/idle_keys.h"
+#include "config/access_rules.h"
 #include "config/reader.h"
 #include "config/syntax/secret.h"
 #include "config/syntax/suggest.h"
 #include "core/base/text.h"
 #include "core/base/text_file.h"
-#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_names.h"
 #include "core/protocol/redis_commands/command_table.h"
 
@@ -24,8 +22,6 @@ using acl::RuleError;
 
 /// A message quotes at most this much of an invalid rule.
 constexpr std::size_t kShownRuleBytesMax = 80;
-/// A warning names at most this many users, and only counts the rest.
-constexpr std::size_t kNamesShownMax = 8;
 
 /// Returns the command or category (with its @) that `name` was probably meant to be, or nothing.
 std::string nearest_command(std::string_view name) {
@@ -198,28 +194,6 @@ base::Result<acl::UserList> read_user_file(const std::string& path,
   return users;
 }
 
-std::string shown_names(const std::vector<std::string>& names) {
-  std::string out;
-  for (std::size_t at = 0; at < names.size() && at < kNamesShownMax; ++at) {
-    out += fmt::format("{}'{}'", out.empty() ? "" : ", ", shown_user_name(names[at]));
-  }
-  if (names.size() > kNamesShownMax) {
-    out += fmt::format(" and {} more", names.size() - kNamesShownMax);
-  }
-  return out;
-}
-
-/// Whether `user` is restricted but may run scripts. The server does not know the user, so the
-/// restrictions do not apply inside a script.
-bool escapes_by_script(const acl::User& user) {
-  constexpr std::array<std::string_view, 3> kArgs{"eval", "", "0"};
-  const redis::KeyPlaces none;
-  const acl::Denial denial =
-      user.check({.command = redis::command(redis::Id::Eval), .args = kArgs, .keys = none});
-  return user.is_on() && !user.has_everything() &&
-         (!denial || denial.kind == acl::Denial::Kind::Database);
-}
-
 /// Checks the users of one configuration.
 class UserCheck {
  public:
@@ -231,10 +205,6 @@ class UserCheck {
   std::optional<acl::UserList> load(bool reads_files);
   std::optional<acl::UserList> load_file();
   void check_pool(const acl::User& user);
-  void warn(std::string_view code, std::string message, std::string_view hint);
-  void warn_of_open_default(const acl::UserList& users);
-  void warn_of_other_clients(const acl::UserList& users);
-  void warn_of_scripts(const acl::UserList& users);
   Problem place() const { return state_.users_place.value_or(Problem{}); }
 
   const Model& model_;
@@ -281,89 +251,27 @@ std::optional<acl::UserList> UserCheck::load(bool reads_files) {
 void UserCheck::check_pool(const acl::User& user) {
   const std::string& name = user.additions().pool;
   const PoolConfig* const pool = model_.find_pool(name);
-  if (name.empty() || (pool != nullptr && pool->is_redis())) {
+  const bool is_redis = pool != nullptr && pool->is_redis();
+  if (name.empty() ||
+      (is_redis && pool->options.redis.auth_mode != backend::AuthMode::Passthrough)) {
     return;
   }
   Problem problem = place();
   problem.code = "E-missing";
-  problem.message = fmt::format("user '{}': there is no pool '{}' of Redis servers",
-                                shown_user_name(user.name()), printable(name, kShownRuleBytesMax));
+  problem.message = fmt::format("user '{}': there is no pool '{}' of Redis servers{}",
+                                shown_user_name(user.name()), printable(name, kShownRuleBytesMax),
+                                is_redis ? " without 'auth_mode: passthrough'" : "");
   state_.problems.add(std::move(problem));
-}
-
-void UserCheck::warn(std::string_view code, std::string message, std::string_view hint) {
-  Problem problem = place();
-  problem.severity = Severity::Warning;
-  problem.code = code;
-  problem.message = std::move(message);
-  problem.hint = hint;
-  state_.problems.add(std::move(problem));
-}
-
-void UserCheck::warn_of_open_default(const acl::UserList& users) {
-  if (!users.has_own_default()) {
-    warn("W42",
-         "the user 'default' is not defined, so clients that do not log in may run every command, "
-         "as on a Redis server",
-         "add the line: user default off");
-  }
-}
-
-void UserCheck::warn_of_other_clients(const acl::UserList& users) {
-  const auto is_memcache = [](const PoolConfig& pool) {
-    return pool.protocol == PoolProtocol::Memcache;
-  };
-  if (!model_.process.lua && !model_.pools.empty() &&
-      std::ranges::all_of(model_.pools, is_memcache) &&
-      std::ranges::none_of(model_.process.routes, &RouteConfig::is_redis)) {
-    warn(kIdleCode, "users have no effect, because no listener serves Redis clients",
-         "to keep memcached clients out, require client certificates in a listener's 'tls'");
-  }
-  if (users.default_user()->needs_no_password() && users.default_user()->has_everything()) {
-    return;
-  }
-  for (const PoolConfig& pool : model_.pools) {
-    for (const ListenerOptions& listener : pool.listeners) {
-      if (pool.protocol == PoolProtocol::Store &&
-          listener.protocol.value_or(ListenerProtocol::Auto) == ListenerProtocol::Auto) {
-        warn("W43",
-             fmt::format(
-                 "listener '{}' also serves memcached clients, to which 'users' does not apply",
-                 listener.endpoint.to_string()),
-             "write {address: ..., protocol: redis} in its place");
-      }
-    }
-  }
-}
-
-void UserCheck::warn_of_scripts(const acl::UserList& users) {
-  const auto is_checked_here = [](const PoolConfig& pool) { return pool.is_redis(); };
-  std::vector<std::string> names;
-  for (const acl::UserPtr& user : users.all()) {
-    if (escapes_by_script(*user)) {
-      names.push_back(user->name());
-    }
-  }
-  if (!names.empty() && std::ranges::any_of(model_.pools, is_checked_here)) {
-    warn(
-        "W44",
-        fmt::format("servers run scripts with the pool's login, so scripts bypass the rules for {}",
-                    shown_names(names)),
-        "deny scripts to these users with -@scripting");
-  }
 }
 
 void UserCheck::check(bool reads_files) {
   const std::optional<acl::UserList> users = load(reads_files);
-  if (!users) {
-    return;
+  if (users) {
+    for (const acl::UserPtr& user : users->all()) {
+      check_pool(*user);
+    }
   }
-  for (const acl::UserPtr& user : users->all()) {
-    check_pool(*user);
-  }
-  warn_of_open_default(*users);
-  warn_of_other_clients(*users);
-  warn_of_scripts(*users);
+  check_logins(model_, users ? &*users : nullptr, state_);
 }
 
 }  // namespace
@@ -476,7 +384,7 @@ void check_users(const Model& model, bool reads_files, LoadState& state) {
     problem.message = "'users' and 'acl_file' cannot be used together";
     problem.hint = "remove one of the two";
     state.problems.add(std::move(problem));
-  } else if (has_list || has_file) {
+  } else {
     UserCheck(model, state).check(reads_files);
   }
 }

@@ -41,8 +41,8 @@ base::Result<acl::UserList> load_users(const ProcessOptions& process);
 /// Loads the users of an ACL file. The error names each invalid line.
 base::Result<acl::UserList> load_user_file(const std::string& path);
 
-/// Reports errors in the ACL file, unknown pools in users' rules, and W42 to W44. Call it after all
-/// files are read, with `reads_files` false for texts in memory.
+/// Reports errors in the ACL file, unknown pools in users' rules, and bypassed logins. Call it
+/// after all files are read, with `reads_files` false for texts in memory.
 void check_users(const Model& model, bool reads_files, LoadState& state);
 
 }  // namespace kvferry::config

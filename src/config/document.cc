@@ -184,9 +184,8 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W34 | a server with an unknown prefix such as `dsn+`; an error with `check --strict` |
 | W40 | secret in a file that others can read |
 | W41 | certificate or CA that is invalid or expires within 14 days (for peers, seed providers and scripts, `check` only) |
-| W42 | users exist, but anonymous clients may do everything |
-| W43 | users exist, but a listener serves memcached clients |
-| W44 | restricted users may run scripts, which bypass their rules |
+| W42 | users exist, but anonymous local clients may do everything |
+| W43 | users exist, so a listener of `lua` refuses memcached clients |
 | W45 | secret from a file or variable with whitespace at either end, or a password such as `***`, `false` or a file's path |
 | W46 | missing directory for a log, snapshot, flash file, durable store or Unix socket (`check` only) |
 | W47 | warning about a script's settings (`check` only) |

@@ -347,9 +347,9 @@ void check_listener_fit(const ListenerDraft& listener, PoolProtocol served, Read
                             scheme.prefix),
                 "write host:port; the key 'protocol' chooses the protocol");
   }
-  if (!has_redis && !(config.allow.empty() && config.deny.empty())) {
+  if (!has_redis && !config.allow.empty()) {
     reader.note(Severity::Warning, *listener.node, kIdleCode, "listen",
-                "'allow' and 'deny' have no effect on a listener for memcached clients");
+                "'allow' has no effect on a listener for memcached clients");
   }
 }
 

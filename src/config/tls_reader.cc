@@ -181,8 +181,10 @@ void read_tls(const Value& value, net::TlsRole role, Reader& reader,
             reader);
   }
   if (mapping.find("ca") != nullptr && tls.verify == TlsVerify::None) {
+    // A listener verifies nothing by default, so its author may believe that `ca` is enough.
     reader.note(
-        Severity::Warning, *value.key_node, kIdleCode, "ca",
+        is_server ? Severity::Error : Severity::Warning, *value.key_node,
+        is_server ? "E-missing" : kIdleCode, "ca",
         "'ca' has no effect while 'verify' is none, so no certificate is checked",
         is_server ? "add verify: required, or remove 'ca'" : "write verify: full, or remove 'ca'");
   }

@@ -42,6 +42,7 @@ struct ScriptRedisPool {
 struct NamedPool {
   enum class Kind : std::uint8_t {
     None,
+    Protected,  // It asks for a login that the listeners of the scripts do not.
     Memcached,
     Redis,
     Store,

@@ -21,7 +21,7 @@ CURRENT = {"redis8": Server("Redis 8.8", "Redis", ((8, 8), (8, 99))),
 EARLIER = {"redis6": Server("Redis 6.2", "Redis", ((6, 2), (6, 2)))}
 # These modules are quick, and depend most on how a server behaves.
 ON_CURRENT_SERVERS = {"test_redis_commands", "test_redis_pool", "test_redis_scripts", "test_redis_transactions",
-                      "test_ring_one_server", "test_ring_script_wrapper"}
+                      "test_ring_access", "test_ring_one_server", "test_ring_script_wrapper"}
 
 
 @functools.cache

@@ -99,7 +99,8 @@ constexpr Key<Entry> kEntryKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Password for Redis clients, independent of the pools' passwords."},
+      .doc = "Password for Redis clients. If a pool behind the entry has one, the entry needs this "
+             "or [another login](security.md#several-pools-in-one-process)."},
      kField<Entry, &RouteConfig::redis_auth>},
 };
 

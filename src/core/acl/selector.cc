@@ -174,10 +174,29 @@ RuleError Selector::apply(std::string_view rule) {
   return RuleError::None;
 }
 
+std::uint8_t rights_for(std::uint16_t access) noexcept {
+  return static_cast<std::uint8_t>((redis::is_read(access) ? kReadKeys : 0) |
+                                   (redis::is_written(access) ? kWriteKeys : 0));
+}
+
+std::vector<std::string_view> Selector::key_patterns(std::uint8_t rights) const {
+  std::vector<std::string_view> patterns(has_all_keys_ ? 1U : 0U, kAll);
+  for (const KeyPattern& one : keys_) {
+    if ((one.rights & rights) == rights) {
+      patterns.emplace_back(one.text);
+    }
+  }
+  return patterns;
+}
+
+std::vector<std::string_view> Selector::channel_patterns() const {
+  std::vector<std::string_view> patterns(has_all_channels_ ? 1U : 0U, kAll);
+  patterns.insert(patterns.end(), channels_.begin(), channels_.end());
+  return patterns;
+}
+
 bool Selector::may_use_key(std::string_view key, std::uint16_t access) const noexcept {
-  // A command that only checks a key's existence, size or type is allowed by either right.
-  const auto needed = static_cast<std::uint8_t>((redis::is_read(access) ? kReadKeys : 0) |
-                                                (redis::is_written(access) ? kWriteKeys : 0));
+  const std::uint8_t needed = rights_for(access);
   return std::ranges::any_of(keys_, [key, needed](const KeyPattern& one) {
     return (one.rights & needed) == needed && resp::matches_glob(one.text, key);
   });

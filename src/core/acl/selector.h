@@ -39,6 +39,10 @@ inline constexpr std::uint8_t kReadKeys = 1;
 inline constexpr std::uint8_t kWriteKeys = 2;
 inline constexpr std::uint8_t kUseKeys = kReadKeys | kWriteKeys;
 
+/// Returns the permissions that `access`, a set of redis::KeyAccess, needs. A command that only
+/// checks a key's existence, size or type needs none in particular, so either allows it.
+std::uint8_t rights_for(std::uint16_t access) noexcept;
+
 class Selector {
  public:
   /// Nothing is allowed at first.
@@ -57,6 +61,9 @@ class Selector {
   bool may_read_all_keys() const noexcept;
   /// A subscription pattern is allowed only if it literally equals a rule's pattern.
   bool may_use_channel(std::string_view channel, bool is_pattern) const noexcept;
+  /// Returns the patterns of the keys to which all of `rights` are granted.
+  std::vector<std::string_view> key_patterns(std::uint8_t rights) const;
+  std::vector<std::string_view> channel_patterns() const;
   const CommandRules& commands() const noexcept { return commands_; }
   const DatabaseRules& databases() const noexcept { return databases_; }
 

@@ -137,6 +137,13 @@ std::optional<RuleError> User::apply_addition(std::string_view rule) {
     additions_.pool = value;
     return RuleError::None;
   }
+  if (is_word(name, "scripts")) {
+    if (!value.empty() && !is_word(value, "trusted")) {
+      return RuleError::Syntax;
+    }
+    additions_.trusts_scripts = !value.empty();
+    return RuleError::None;
+  }
   if (is_word(name, "rps")) {
     return read_number(value, additions_.requests_per_second);
   }
@@ -253,6 +260,9 @@ std::string User::additions_text() const {
   }
   add_number(" rps=", additions_.requests_per_second);
   add_number(" max_clients=", additions_.clients_max);
+  if (additions_.trusts_scripts) {
+    text.append(" scripts=trusted");
+  }
   return text;
 }
 

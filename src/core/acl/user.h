@@ -5,7 +5,7 @@
 //   (+get ~a*)  clearselectors                    add a selector, or remove the added ones
 //   reset                                         remove all passwords and permissions
 //   role=read|write|admin  pool=name              kvferry's own rules, which an empty value
-//   rps=n  max_clients=n                          or 0 removes
+//   rps=n  max_clients=n  scripts=trusted         or 0 removes
 //
 // Any other rule goes to the root selector (selector.h).
 //
@@ -47,6 +47,7 @@ struct Additions {
   std::string pool;                       // Pool for its requests; empty for the listener's.
   std::uint32_t requests_per_second = 0;  // 0: no limit.
   std::uint32_t clients_max = 0;          // 0: no limit.
+  bool trusts_scripts = false;            // Its scripts may run unchecked on Redis servers.
 
   friend bool operator==(const Additions&, const Additions&) = default;
 };
@@ -66,6 +67,8 @@ class User {
   const Additions& additions() const noexcept { return additions_; }
   bool is_on() const noexcept { return is_on_; }
   bool needs_no_password() const noexcept { return needs_no_password_; }
+  /// Whether a client becomes this user without a password.
+  bool is_open() const noexcept { return is_on_ && needs_no_password_; }
   /// Whether `password` authenticates this user. Every wrong password takes the same time.
   bool accepts(const PasswordHash& password) const noexcept;
 

@@ -52,23 +52,24 @@ bool Feed::append(std::string_view line) {
   return true;
 }
 
-void Hub::write(Stream stream, std::string_view fields) {
+void Hub::write(Stream stream, std::string_view fields, std::string_view source) {
   if (!wants(stream)) {
     return;
   }
   const std::lock_guard lock(mutex_);
-  pass_on(stream, compose_line(clock_(), ++last_gid_, base::printable(fields)));
+  pass_on(stream, compose_line(clock_(), ++last_gid_, base::printable(fields)), source);
 }
 
-void Hub::write_line(Stream stream, std::string_view line) {
+void Hub::write_line(Stream stream, std::string_view line, std::string_view source) {
   const std::lock_guard lock(mutex_);
-  pass_on(stream, line);
+  pass_on(stream, line, source);
 }
 
-void Hub::pass_on(Stream stream, std::string_view line) {
+void Hub::pass_on(Stream stream, std::string_view line, std::string_view source) {
   ++stats_.written;
   for (const std::shared_ptr<Feed>& feed : feeds_) {
-    if ((feed->mask_ & mask_of(stream)) != 0) {
+    if ((feed->mask_ & mask_of(stream)) != 0 &&
+        (source.empty() || std::ranges::find(feed->sources_, source) != feed->sources_.end())) {
       ++(feed->append(line) ? stats_.sent : stats_.skipped);
     }
   }
@@ -83,6 +84,11 @@ std::shared_ptr<Feed> Hub::subscribe(StreamMask mask, Feed::Wake wake) {
   feeds_.push_back(feed);
   renew_mask();
   return feed;
+}
+
+void Hub::set_sources(Feed& feed, std::vector<std::string> sources) {
+  const std::lock_guard lock(mutex_);
+  feed.sources_ = std::move(sources);
 }
 
 void Hub::unsubscribe(const std::shared_ptr<Feed>& feed) {

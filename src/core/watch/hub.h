@@ -50,6 +50,7 @@ class Feed {
   std::mutex mutex_;  // Taken within the hub's.
   std::string lines_;
   std::uint64_t skipped_ = 0;
+  std::vector<std::string> sources_;  // Under the hub's lock.
 };
 
 struct HubStats {
@@ -69,15 +70,17 @@ class Hub {
   bool wants(Stream stream) const noexcept {
     return (mask_.load(std::memory_order_relaxed) & mask_of(stream)) != 0;
   }
-  /// `fields` begin with "type=" and have no line end.
-  void write(Stream stream, std::string_view fields);
+  /// `fields` begin with "type=" and have no line end. A line with a `source` reaches only the
+  /// feeds that have been given that source.
+  void write(Stream stream, std::string_view fields, std::string_view source = {});
   /// Delivers `line`, which includes its line ending, unchanged.
-  void write_line(Stream stream, std::string_view line);
+  void write_line(Stream stream, std::string_view line, std::string_view source = {});
 
   /// Adds a watcher, or returns null if there are already kWatchersMax. `wake` is called when the
   /// feed stops being empty, on the writer's thread and without the feed's lock.
   /// It runs under the hub's lock, so it must not call the hub.
   std::shared_ptr<Feed> subscribe(StreamMask mask, Feed::Wake wake);
+  void set_sources(Feed& feed, std::vector<std::string> sources);
   /// After this call, `feed` receives no lines and its `wake` is not called.
   void unsubscribe(const std::shared_ptr<Feed>& feed);
 
@@ -85,7 +88,7 @@ class Hub {
 
  private:
   void renew_mask();
-  void pass_on(Stream stream, std::string_view line);  // Under the lock.
+  void pass_on(Stream stream, std::string_view line, std::string_view source);  // Under the lock.
 
   const Clock clock_;
   std::atomic<StreamMask> mask_{0};

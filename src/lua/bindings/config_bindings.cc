@@ -210,7 +210,15 @@ const NamedPool& push_declared_pool(lua_State* lua, const ring::LevelOverride& l
 }
 
 int find_named_pool(lua_State* lua) {
-  if (push_declared_pool(lua, {}).kind == NamedPool::Kind::None) {
+  const NamedPool::Kind kind = push_declared_pool(lua, {}).kind;
+  if (kind == NamedPool::Kind::Protected) {
+    return raise_format(lua,
+                        "mcp.named_pool: pool '%s' asks its clients for a login, which the "
+                        "listeners of 'lua' would bypass; give the user 'default' a password in "
+                        "'users', or write the pool's password as 'server_auth'",
+                        lua_tostring(lua, 1));
+  }
+  if (kind == NamedPool::Kind::None) {
     return raise_format(lua, "mcp.named_pool: there is no pool '%s' in the configuration file",
                         lua_tostring(lua, 1));
   }

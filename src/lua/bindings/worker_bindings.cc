@@ -390,6 +390,7 @@ void WorkerState::push_named_pool(const ConfigValue::Named& pool) {
       child = {.target = &setup_.pools.find_pool(pool->name), .protocols = route::Protocols::Both};
       return;
     case NamedPool::Kind::Store:
+    case NamedPool::Kind::Protected:
     case NamedPool::Kind::None:
       child = local_child();
       return;

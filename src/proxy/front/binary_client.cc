@@ -264,6 +264,10 @@ void BinaryClient::answer_locally(const Packet& packet) {
       session_.stop_input(Framing::Intact);
       return;
     case Opcode::Verbosity:
+      if (!service().reach_of(nullptr).is_total()) {
+        refuse(packet, Status::AuthError);
+        return;
+      }
       session_.report_admin_command("verbosity");
       service().context_.commands.set_verbosity(
           memcache_binary::read_big_endian<std::uint32_t>(packet.extras));

@@ -57,6 +57,13 @@ enum class HelloRefusal : std::uint8_t {
   UnknownCommand,  // Like a server that predates HELLO.
 };
 
+/// Says what checks the commands that a restricted client's script calls.
+enum class ScriptChecker : std::uint8_t {
+  Store,   // kvferry's own store, which runs the script.
+  Script,  // The script itself (core/acl/script_check.h).
+  Nobody,  // The script is refused.
+};
+
 /// The node that a ring's `primary_listen` claims to follow.
 struct ShownPrimary {
   std::string host = "?";
@@ -103,6 +110,11 @@ struct RespOptions {
   bool is_routed = false;
   /// The listener belongs to a ring, and `pool` is the store of this node.
   bool is_ring = false;
+  /// The process is a node of a ring, whichever pool this listener serves.
+  bool is_on_ring_node = false;
+  ScriptChecker script_checker = ScriptChecker::Store;
+  /// After a refused SELECT, commands run in the previous database, as they do in Dynomite.
+  bool ignores_refused_select = false;
   /// The listener serves the store of this process's ring node directly, without replication.
   bool bypasses_ring = false;
   /// The listener is a ring's `primary_listen`, whose role Service::set_role() changes.

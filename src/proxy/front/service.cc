@@ -1,5 +1,7 @@
 #include "proxy/front/service.h"
 
+#include <algorithm>
+#include <array>
 #include <new>
 #include <sys/socket.h>
 #include <utility>
@@ -12,6 +14,18 @@
 #include "proxy/front/traffic_stats.h"
 
 namespace kvferry::front {
+namespace {
+
+/// Whether a memcached client with `reach` may send `stats <list>`.
+bool may_list(const Reach& reach, std::string_view list) {
+  constexpr std::array<std::string_view, 7> kTotals = {"",      "settings", "items",   "slabs",
+                                                       "sizes", "proxy",    "extstore"};
+  const bool names_cached_keys = list == "cachedump" || list == "detail";
+  return reach.is_total() || std::ranges::find(kTotals, list) != kTotals.end() ||
+         (names_cached_keys && !reach.lacks(kCacheName));
+}
+
+}  // namespace
 namespace {
 
 /// run_maintenance() frees the scratch buffers of Redis clients that have grown beyond this size.
@@ -41,7 +55,7 @@ Service::~Service() {
 void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   const PeerAddress peer = PeerAddress::of(address, stream->fd());
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
-    hub->write(watch::Stream::ConnEvents, conn_new_fields(peer));
+    hub->write(watch::Stream::ConnEvents, conn_new_fields(peer), watch_source());
   }
   const bool has_entered_listener = refusal_.empty() && listener_limit_->try_enter();
   const bool has_entered = has_entered_listener && process_limit_.try_enter();
@@ -96,7 +110,7 @@ void Service::refuse_handshake(const PeerAddress& peer, bool has_entered) {
   }
   stats_->connections_rejected.add(1);
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
-    hub->write(watch::Stream::ConnEvents, conn_close_fields(peer, "error"));
+    hub->write(watch::Stream::ConnEvents, conn_close_fields(peer, "error"), watch_source());
   }
 }
 
@@ -104,10 +118,10 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
   const auto value = [](const std::shared_ptr<const CommandLimits>& limits) {
     return limits == nullptr ? CommandLimits() : *limits;
   };
-  if (&target != target_ || (options.resp.limits != options_.resp.limits &&
-                             value(options.resp.limits) != value(options_.resp.limits))) {
-    for_each_session(&Session::check_again);
-  }
+  const bool changes_access = &target != target_ ||
+                              options.guarded_pools != options_.guarded_pools ||
+                              (options.resp.limits != options_.resp.limits &&
+                               value(options.resp.limits) != value(options_.resp.limits));
   if (options.max_age != options_.max_age) {
     ages_from_ = context_.loop.now();
   }
@@ -120,6 +134,24 @@ void Service::configure(const ServiceOptions& options, call::Target& target) {
     set_cluster(std::move(cluster));
   }
   target_ = &target;
+  if (changes_access) {
+    for_each_session(&Session::check_again);
+  }
+}
+
+void Service::set_pool_name(std::string_view name) {
+  pool_id_ = observe::hash_key(name) | 1;
+  if (std::exchange(pool_name_, name) != name) {
+    for_each_session(&Session::check_again);
+  }
+}
+
+Reach Service::reach_of(const acl::User* user) const {
+  if (options_.guarded_pools == nullptr) {
+    return {};
+  }
+  return {*options_.guarded_pools, options_.entrance, user,
+          *context_.users->users()->default_user()};
 }
 
 void Service::set_cluster(std::shared_ptr<const ClusterEmulation> cluster) {
@@ -155,7 +187,14 @@ bool Service::compose_stats(std::string_view words, std::string& out) const {
       .pool_id = pool_id_,
       .is_admin = options_.allows_admin,
       .now = context_.loop.now()};
-  return compose_traffic_stats(traffic, words, out) || context_.commands.stats(words, out);
+  if (compose_traffic_stats(traffic, words, out)) {
+    return true;
+  }
+  if (!may_list(reach_of(nullptr), words.substr(0, words.find(' ')))) {
+    out += kOutOfReachLine;
+    return true;
+  }
+  return context_.commands.stats(words, out);
 }
 
 void Service::report_closed(const Session& session, std::string_view reason) const {
@@ -163,7 +202,8 @@ void Service::report_closed(const Session& session, std::string_view reason) con
     (reason == "normal" ? stats_->connections_ended : stats_->connections_aborted).add(1);
   }
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
-    hub->write(watch::Stream::ConnEvents, conn_close_fields(session.peer(), reason));
+    hub->write(watch::Stream::ConnEvents, conn_close_fields(session.peer(), reason),
+               watch_source());
   }
 }
 

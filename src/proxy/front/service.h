@@ -31,6 +31,7 @@
 #include "proxy/front/binary_reply.h"
 #include "proxy/front/credentials.h"
 #include "proxy/front/paused_readers.h"
+#include "proxy/front/reach.h"
 #include "proxy/front/redis/key_lookahead.h"
 #include "proxy/front/resp_options.h"
 #include "proxy/front/service_stats.h"
@@ -173,6 +174,11 @@ struct ServiceOptions {
   net::TlsContextPtr tls{};
   /// If this is set, clients must first log in with memcached's ASCII authentication.
   std::shared_ptr<const Credentials> credentials{};
+  /// memcached clients are served only while the default user may do everything without a login.
+  bool obeys_default_user = false;
+  Entrance entrance{};
+  /// It is null if all listeners of the process have the same entrance.
+  std::shared_ptr<const GuardedPools> guarded_pools{};
   RespOptions resp{};
 };
 
@@ -218,9 +224,14 @@ class Service final : public net::AcceptHandler {
   /// Sets the receiver of the keys that pipelined Redis requests are about to use. It may be empty.
   void set_prefetch(KeyPrefetch prefetch) { prefetch_ = prefetch; }
   /// Names the pool or route behind the listener. `stats slowlog` shows only requests to it.
-  void set_pool_name(std::string_view name) {
-    pool_name_ = name;
-    pool_id_ = observe::hash_key(name) | 1;
+  void set_pool_name(std::string_view name);
+  const std::string& pool_name() const { return pool_name_; }
+  /// Returns what a client of this listener reaches as `user`, which is null for a client to which
+  /// the users do not apply.
+  Reach reach_of(const acl::User* user) const;
+  /// Returns the source of this listener's lines for watch::Hub.
+  std::string_view watch_source() const {
+    return options_.guarded_pools == nullptr ? std::string_view() : pool_name_;
   }
   /// Sets what samples the requests for hot keys and traces. It is null while both are off.
   void set_sampler(std::unique_ptr<observe::Sampler> sampler) { sampler_ = std::move(sampler); }

@@ -54,7 +54,7 @@ void Session::await_first_login() {
   if (service_.options_.resp.passes_logins) {
     return;  // Only the backends know whether the client has to log in.
   }
-  if (service_.options_.resp.password || !user.is_on() || !user.needs_no_password()) {
+  if (service_.options_.resp.password || !user.is_open()) {
     await_login();
   }
 }
@@ -75,6 +75,10 @@ void Session::on_login_late() {
 void Session::check_again() {
   if (resp_ != nullptr) {
     resp_->check_again();
+  }
+  if (watcher_ != nullptr &&
+      !watcher_->limit_to(resp_ != nullptr ? resp_->reach() : service_.reach_of(nullptr))) {
+    abort("normal");
   }
 }
 

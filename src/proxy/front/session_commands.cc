@@ -109,9 +109,11 @@ bool Session::may_flush() const {
          (service_.options_.allows_local_flush && is_local(peer_));
 }
 
+/// These commands concern the cache, whichever pool the listener serves.
 bool Session::administer(const memcache::Request& request) {
   std::string reply;
-  if (!service_.context_.commands.administer(request, reply)) {
+  if (service_.reach_of(nullptr).lacks(kCacheName) ||
+      !service_.context_.commands.administer(request, reply)) {
     return false;
   }
   if (reply.empty() || memcache::find_reply_code(reply) == ReplyCode::Ok) {
@@ -199,6 +201,12 @@ void Session::set_verbosity(const memcache::Request& request) {
   if (word.empty() || error != std::errc{} || end != word.data() + word.size()) {
     if (!request.noreply) {
       answer_with(kBadLine, ReplyCode::ClientError);
+    }
+    return;
+  }
+  if (!service_.reach_of(nullptr).is_total()) {
+    if (!request.noreply) {
+      answer_with(kOutOfReachLine, ReplyCode::ClientError);
     }
     return;
   }

@@ -150,10 +150,6 @@ std::size_t Session::consume_one(std::string_view bytes) {
 /// protocol is not served.
 bool Session::begin_wire(char first) {
   const bool is_binary = first == memcache_binary::kRequestMagic;
-  if (is_binary && service_.options_.serves_binary) {
-    wire_ = Wire::Binary;
-    return true;
-  }
   // Redis clients have no way to log in with the passwords of memcached's -Y.
   if (const RespOptions& resp = service_.options_.resp;
       resp.is_served && !is_locked_ && !is_binary && (first == '*' || resp.is_only)) {
@@ -164,6 +160,22 @@ bool Session::begin_wire(char first) {
     return true;
   }
   wire_ = Wire::Text;
+  if (service_.options_.obeys_default_user) {
+    const acl::UserPtr user = service_.context_.users->users()->default_user();
+    if (!user->is_open() || !user->has_everything()) {
+      if (!is_binary) {
+        answer_with(
+            "CLIENT_ERROR kvferry: this listener has users, and only Redis clients can log in\r\n",
+            memcache::ReplyCode::ClientError);
+      }
+      stop_input(Framing::Intact);
+      return false;
+    }
+  }
+  if (is_binary && service_.options_.serves_binary) {
+    wire_ = Wire::Binary;
+    return true;
+  }
   if (!service_.options_.serves_text && !is_binary) {
     stop_input(Framing::Intact);
     return false;

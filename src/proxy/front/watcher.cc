@@ -32,6 +32,10 @@ std::unique_ptr<Watcher> Watcher::start_watch(SessionPort& session, std::string_
     session.answer_with("WATCHER_TOO_MANY log watcher limit reached\r\n", ReplyCode::Error);
     return nullptr;
   }
+  if (!watcher->limit_to(service.reach_of(nullptr))) {
+    session.answer_with(kOutOfReachLine, ReplyCode::ClientError);
+    return nullptr;
+  }
   session.skip_input(std::numeric_limits<std::uint64_t>::max());  // It serves no more requests.
   session.answer_with("OK\r\n", ReplyCode::Ok);
   return watcher;
@@ -65,6 +69,11 @@ Watcher::~Watcher() {
     session_.service().context().watch->unsubscribe(feed_);
   }
   *self_ = nullptr;
+}
+
+bool Watcher::limit_to(const Reach& reach) {
+  session_.service().context().watch->set_sources(*feed_, reach.pools());
+  return kind_ == Kind::Monitor || !(reach.lacks(kCacheName) || reach.lacks(kLuaName));
 }
 
 void Watcher::deliver() {

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "core/watch/hub.h"
+#include "proxy/front/reach.h"
 #include "proxy/front/session_port.h"
 
 namespace kvferry::front {
@@ -24,6 +25,10 @@ class Watcher {
   ~Watcher();
   Watcher(const Watcher&) = delete;
   Watcher& operator=(const Watcher&) = delete;
+
+  /// Leaves out the lines of pools beyond `reach`. Returns false if the watcher must end, because
+  /// its streams cannot be told apart in this way.
+  bool limit_to(const Reach& reach);
 
   /// Writes the lines that have arrived. If the session cannot take them now, it must call this
   /// again when its output has drained or its calls are answered.

@@ -68,6 +68,7 @@ class WorkerService {
   bool has_been_steady_since(base::SteadyTime time) const noexcept {
     return routing_.is_steady && steady_since_ <= time;
   }
+  ScriptCatalog& scripts() const noexcept { return hub_->scripts(); }
   ClientSessions& sessions() noexcept { return sessions_; }
   ReplicaGuard& guard() noexcept { return guard_; }
   ring::PeerTargets peer_targets() { return {&store_gate_, &datacenter_gate_, &port_}; }

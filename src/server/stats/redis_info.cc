@@ -256,6 +256,9 @@ struct Sum {
 std::map<std::pair<std::string, std::string>, Sum> sum_backends(const Sources& sources) {
   std::map<std::pair<std::string, std::string>, Sum> sums;
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
+    if (!sources.reach.has(entry.pool)) {
+      continue;
+    }
     Sum& sum = sums[{entry.pool, entry.label}];
     sum.address = entry.address;
     sum.is_replica = entry.membership.role == "replica";
@@ -374,7 +377,8 @@ void write_server_monitor(const Sources& sources, std::string_view label,
                           const LatencyMonitor& monitor, std::string& out) {
   base::HistogramSum latency;
   for (const StatsRegistry::BackendEntry& entry : sources.registry.backends()) {
-    if (entry.label == label || entry.pool + "/" + entry.label == label) {
+    if ((entry.label == label || entry.pool + "/" + entry.label == label) &&
+        sources.reach.has(entry.pool)) {
       latency.add(sources.figures.backend(entry.stats).latency);
     }
   }
@@ -422,7 +426,7 @@ void info_pools(const Sources& sources, std::string& out) {
 void info_slow_log(const Sources& sources, std::string& out) {
   const front::SlowLog& log = sources.console.slow_log;
   info_line(out, "slowlog_total", std::to_string(log.total()));
-  for (const front::SlowRequest& request : log.latest(front::kSlowLogLengthMax)) {
+  for (const front::SlowRequest& request : log.latest(front::kSlowLogLengthMax, sources.reach)) {
     info_line(out, fmt::format("slowlog_{}", request.id),
               fmt::format("time={},usec={},backend_msec={},command={}", request.time,
                           request.taken.count(), request.at_server.count(),

@@ -39,6 +39,7 @@ struct RedisInfoSources {
   // These describe the listener whose client sent the command.
   const front::RespOptions& asker;
   const std::vector<backend::LatencyMonitor>& monitors;
+  front::Reach reach{};
 
   /// Returns true if the embedded store serves that listener.
   bool serves_store() const noexcept { return asker.serves_store(); }

@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -69,6 +70,17 @@ class StoreExchange {
   /// Empties the inbox of `worker`, and returns its messages.
   Messages take(std::size_t worker);
 
+  /// Returns an exchange with channels of its own, and the same one for the same `name`. It lives
+  /// as long as this one.
+  StoreExchange& sibling(const std::string& name) {
+    const std::lock_guard lock(siblings_mutex_);
+    std::unique_ptr<StoreExchange>& found = siblings_[name];
+    if (found == nullptr) {
+      found = std::make_unique<StoreExchange>(inboxes_.size(), budget_);
+    }
+    return *found;
+  }
+
   /// Returns the subscription counts of all workers.
   const std::shared_ptr<pubsub::SharedSubscriptionCounts>& shared_counts() const { return shared_; }
 
@@ -84,8 +96,10 @@ class StoreExchange {
   std::vector<Inbox*> others(std::size_t worker, std::uint64_t workers);
 
   base::MemoryBudget& budget_;
-  const std::shared_ptr<pubsub::SharedSubscriptionCounts> shared_;  // Its mutex is the one lock.
+  const std::shared_ptr<pubsub::SharedSubscriptionCounts> shared_;  // Its mutex guards the inboxes.
   std::vector<Inbox> inboxes_;
+  std::mutex siblings_mutex_;
+  std::map<std::string, std::unique_ptr<StoreExchange>> siblings_;
 };
 
 }  // namespace kvferry::local

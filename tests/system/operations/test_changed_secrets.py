@@ -29,7 +29,8 @@ kvferry:
 cache: {{protocol: store, redis_auth: 'file:{file}', listen: {{address: '127.0.0.1:0', protocol: redis}}}}
 main: {{protocol: redis, listen: '127.0.0.1:0', redis_auth: 'file:{file}', servers: ['{server}']}}
 """
-USERS = "kvferry:\n  users: ['user default on >file:%s ~* +@all']\ncache: {protocol: store, listen: '127.0.0.1:0'}\n"
+USERS = ("kvferry:\n  users: ['user default on >file:%s ~* +@all']\n"
+         "cache: {protocol: store, listen: {address: '127.0.0.1:0', protocol: redis}}\n")
 
 
 def replace(file, text):

@@ -47,7 +47,8 @@ def test_a_configuration_means_the_same_in_every_form(text, tmp_path):
 
 def test_a_password_and_a_file_of_users_mean_the_same_in_every_form(kvferry, wire, tmp_path):
     def assert_logs_in(users):
-        server = kvferry("kvferry: {workers: 1, %s}\ncache:\n  protocol: store\n  listen: 127.0.0.1:0\n" % users)
+        server = kvferry("kvferry: {workers: 1, %s}\ncache:\n  protocol: store\n" % users
+                         + "  listen: {address: 127.0.0.1:0, protocol: redis}\n")
         for number, name in enumerate(FORMS if "users" in users else ["one"]):
             client = wire(server.port())
             client.send(b"*3\r\n$4\r\nAUTH\r\n$2\r\nu%d\r\n$4\r\npass\r\n" % number)

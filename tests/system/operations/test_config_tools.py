@@ -46,7 +46,7 @@ def test_check_refuses_a_script_that_does_not_start(write, script, cause):
     ("kvferry: {lua: {file: GONE, listen: '127.0.0.1:0'}}", "gone"),
     ("kvferry: {lua: {file: routelib, arg: GONE, listen: '127.0.0.1:0'}}", "gone"),
     ("kvferry: {lua: {file: GONE.lua, listen: '127.0.0.1:0'}}\n"
-     "a: {protocol: redis, redis_auth: 'file:GONE', servers: ['127.0.0.1:PORT']}", "gone"),
+     "a: {protocol: redis, server_auth: 'file:GONE', servers: ['127.0.0.1:PORT']}", "gone"),
     ("kvferry: {admin: {listen: '127.0.0.1:0', token: 'file:GONE'}}", "gone"),
     ("a: {protocol: redis, listen: '127.0.0.1:0', redis_auth: 'env:KVFERRY_UNSET', servers: ['127.0.0.1:PORT']}",
      "KVFERRY_UNSET"),

@@ -49,10 +49,11 @@ def test_each_kind_of_outage_is_named(page, kvferry, memcached, redis_server, wi
     server = kvferry(pool("frozen", [frozen.port], timeout=50)
                      + pool("login", [guarded.port], protocol="redis", redis_auth="hunter2", timeout=0)
                      + pool("checked", [guarded.port], protocol="redis", redis_auth="hunter2", check_interval="100ms")
-                     + pool("manual", ["%s:1 spare" % guarded.address], protocol="redis", redis_auth="right")
+                     + pool("manual", ["%s:1 spare" % guarded.address], protocol="redis", redis_auth="hunter2",
+                            server_auth="right")
                      + "kvferry:\n" + admin.settings)
     frozen.freeze()
-    operator, refused = redis_wire(server.port("manual"), "right"), redis_wire(server.port("login"), "hunter2")
+    operator, refused = redis_wire(server.port("manual"), "hunter2"), redis_wire(server.port("login"), "hunter2")
     assert operator.value("KVFERRY", "EJECT", "manual/spare") == b"OK"
     waiting = Strings(wire(server.port("frozen")))
     with traffic(lambda: [waiting.get("a"), refused.value("GET", "a")]):

@@ -262,6 +262,15 @@ def test_logins_move_and_strangers_stay_out(lineage, redis_server, redis_wire):
     assert not any("builder" in process.output() for process in server.processes)
 
 
+def test_a_client_whose_select_was_refused_does_not_move_into_database_0(lineage, redis_server, redis_wire):
+    port = free_port()
+    server = lineage(redis_pool("main", redis_server(), port, databases=2))
+    client = redis_wire(port, **PATIENT)
+    assert client.command("SELECT", 5).startswith(b"-ERR")
+    server.upgrade()
+    client.expect_closed()
+
+
 def test_binary_and_silent_clients_move(lineage, wire):
     port = free_port()
     server = lineage(store(port=port))

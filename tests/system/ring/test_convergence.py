@@ -206,8 +206,9 @@ def test_keys_with_n_val_stay_in_their_rack(ring):
 def test_clients_cannot_reach_the_versions(ring):
     with ring.client(ring.nodes[0]) as client:
         assert client.value("SET", "k", 1) == b"OK"
-        for words in (["SELECT", 15], ["MOVE", "k", 15], ["COPY", "k", "{k}copy", "DB", 15], ["SWAPDB", 0, 15]):
+        for words in (["MOVE", "k", 15], ["COPY", "k", "{k}copy", "DB", 15], ["SWAPDB", 0, 15], ["SELECT", 15]):
             assert isinstance(client.value(*words), ReplyError), words
+        assert client.value("SELECT", 0) == b"OK"
         assert client.value("KEYS", "*") == [b"k"] and client.value("DBSIZE") == 1
 
 

@@ -303,7 +303,8 @@ def test_a_script_obeys_the_rules_of_its_user(store):
         user = "shop%d" % number
         with store.client(number) as admin:
             rules = ["on", ">secret", "~shop:*", "%R~prices", "&shop:*", "+@all", "-append", "-@dangerous"]
-            assert admin.value("ACL", "SETUSER", user, *rules) == admin.value("MSET", "prices", 5, "private", "kept") == b"OK"
+            store.set_user(number, user, *rules)
+            assert admin.value("MSET", "prices", 5, "private", "kept") == b"OK"
             with store.client(number, user, "secret") as client:
                 assert client.value("EVAL", "return redis.call('SET', 'shop:a', redis.call('GET', 'prices'))", 0) == b"OK"
                 for call in ("'GET', 'private'", "'SET', 'private', 1", "'MGET', 'shop:a', 'private'", "'INCR', 'prices'",
@@ -315,7 +316,7 @@ def test_a_script_obeys_the_rules_of_its_user(store):
                     assert client.value("EVAL", "return redis.acl_check_cmd(%s)" % call, 0) is None
                 assert "can't access" in str(client.value("EVAL_RO", "return redis.call('GET', 'private')", 0))
                 assert error_of(client, "return 1", 1, "private").startswith("NOPERM")
-                assert admin.value("ACL", "SETUSER", user, "-get") == b"OK"
+                store.set_user(number, user, *rules, "-get")
                 assert "can't run this command" in error_of(client, "return redis.call('GET', 'shop:a')")
             assert admin.value("MGET", "prices", "private", "shop:a") == [b"5", b"kept", b"5"]
 
@@ -325,7 +326,7 @@ def test_a_script_obeys_the_rules_of_its_user(store):
     ("admin: true", "role=read", ["DEL", "kept"]), ("admin: true", "role=write", ["FLUSHALL"])])
 def test_a_script_obeys_roles_and_listeners(kvferry, redis_wire, listener, user, refused):
     open_port, port = free_port(), free_port()
-    kvferry(cache_pool(port=open_port) + "limited:\n  protocol: store\n  listen: {address: 127.0.0.1:%d, %s}\n"
+    kvferry(cache_pool(port=open_port) + "limited:\n  protocol: store\n  listen: {address: 127.0.0.1:%d, protocol: redis, %s}\n"
             "kvferry:\n  users: ['user app on >secret allkeys +@all %s']\n" % (port, listener, user), ports=[open_port, port])
     admin, client = redis_wire(open_port), redis_wire(port, "app", "secret")
     assert admin.value("SET", "kept", "value") == b"OK"

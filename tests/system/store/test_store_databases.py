@@ -171,7 +171,8 @@ def fixture_alone(request, kvferry, tmp_path):
 
 
 def test_a_script_keeps_to_the_databases_of_its_user(alone):
-    with connect(alone("kvferry:\n  users:\n    - user default on nopass ~* &* +@all db=1\n")) as client:
+    with connect(alone("kvferry:\n  users:\n    - user app on >secret ~* &* +@all db=1\n")) as client:
+        assert client.value("AUTH", "app", "secret") == b"OK"
         assert pipeline(client, [("SELECT", 1), ("EVAL", "return redis.call('SET', 'k', 1)", 0)]) == [b"OK", b"OK"]
         assert isinstance(client.value("EVAL", "redis.call('SELECT', 0) return redis.call('SET', 'k', 1)", 0), ReplyError)
 

@@ -94,7 +94,7 @@ TEST(Errors, EveryCodeHasAFile) {
       "E-yaml", "E-root",  "E-unknown", "E-dialect",     "E-dup",    "E-empty",  "E-bool",
       "E-num",  "E-range", "E-enum",    "E-addr",        "E-server", "E-weight", "E-tag",
       "E-list", "E-type",  "E-missing", "E-unsupported", "E-acl",    "W10",      "W11",
-      "W13",    "W42",     "W43",       "W44",           "N01",      "N02"};
+      "W13",    "W42",     "W43",       "N01",           "N02"};
   EXPECT_EQ(seen, expected);
 }
 

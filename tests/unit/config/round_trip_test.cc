@@ -69,7 +69,7 @@ constexpr std::pair<std::string_view, std::string_view> kSamples[] = {
     {"slow_lane", "[sort]"},
     {"store", "{memory: 2mb}"},
     {"tls", "{cert: c, key: k}"},
-    {"users", "[user a on >secret]"},
+    {"users", R"(["user default on nopass ~* &* +@all", user a on >secret])"},
     {"version", "7.2"},
     {"weights", "[1, 0.5]"},
     {"workers", "3"},
@@ -218,8 +218,10 @@ TEST(RoundTrip, KeysOfAListener) {
 
 TEST(RoundTrip, KeysOfTls) {
   const Entries files = {{"cert", "c"}, {"key", "k"}, {"ca", "a"}};
+  Entries verified = files;
+  verified["verify"] = "required";
   check_table(listener_tls_keys(),
-              {{"a: {protocol: store, listen: {address: h:1, tls: ", files, "}}"}});
+              {{"a: {protocol: store, listen: {address: h:1, tls: ", verified, "}}"}});
   check_table(server_tls_keys(), {{std::string(kRedisPool) + "tls: ", files, "}"}});
 }
 

@@ -42,6 +42,7 @@ class ClientInfo {
     std::string lib_name;
     std::string lib_version;
     std::string user = "default";
+    std::string pool;  // What its listener serves, as Reach names it.
     int descriptor = -1;
     std::string tracking_flags;  // As CLIENT LIST shows them.
     std::int64_t redirect = -1;  // As CLIENT GETREDIR returns it.

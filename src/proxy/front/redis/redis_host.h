@@ -17,6 +17,7 @@
 #include "core/base/histogram.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/protocol/resp/reply_writer.h"
+#include "proxy/front/reach.h"
 #include "proxy/front/resp_options.h"
 
 namespace kvferry::call {
@@ -47,8 +48,9 @@ class RedisHost {
   using Args = std::span<const std::string_view>;
   using Settings = std::vector<std::pair<std::string, std::string>>;
 
-  /// Appends the INFO sections in `names`, or the default sections if it is empty.
-  virtual void info(const RespOptions& asker, Args names, std::string& out) = 0;
+  /// Appends the INFO sections in `names`, or the default sections if it is empty. They name only
+  /// pools within `reach`.
+  virtual void info(const RespOptions& asker, const Reach& reach, Args names, std::string& out) = 0;
   /// Returns the settings for CONFIG GET, with names in lower case.
   virtual Settings settings(const RespOptions& asker) = 0;
   /// Applies all `changes` of CONFIG SET, or none. Their names are in lower case. Returns the error
@@ -68,9 +70,9 @@ class RedisHost {
   virtual void operate(Args args, resp::Version version,
                        const std::shared_ptr<LaterReply>& reply) = 0;
   /// Sends `request` to the backend named `label` or "pool/label". `call` gets the reply, or an
-  /// error if there is no such backend.
-  virtual void ask_backend(const RespOptions& asker, std::string_view label, call::Call& call,
-                           const redis::Request& request) = 0;
+  /// error if there is no such backend within `reach`.
+  virtual void ask_backend(const RespOptions& asker, const Reach& reach, std::string_view label,
+                           call::Call& call, const redis::Request& request) = 0;
   /// Sends `request` to the listener's own pool, past any ring or script. Returns false, and leaves
   /// `call` alone, if there is no such pool.
   virtual bool ask_pool(const RespOptions& /*asker*/, call::Call& /*call*/,
@@ -102,6 +104,12 @@ class RedisHost {
   /// Returns whether this ring node's replicas have been up to date, and have needed no repair,
   /// from `time` until now.
   virtual bool has_been_steady_since(base::SteadyTime /*time*/) { return true; }
+  /// Returns the script that this ring node knows by `digest`, or null.
+  virtual std::shared_ptr<const std::string> find_script(std::string_view /*digest*/) {
+    return nullptr;
+  }
+  /// Makes a script known to the ring, as EVAL does.
+  virtual void keep_script(std::string_view /*body*/) {}
   /// Returns the slot of `key` in a Redis Cluster.
   virtual std::uint16_t key_slot(std::string_view key) = 0;
   /// Makes `own` available to scripts until this is called with null.

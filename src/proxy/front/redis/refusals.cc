@@ -54,7 +54,7 @@ std::string warning_about(const redis::StoreRefusal& refusal) {
   switch (refusal.kind) {
     case Kind::Database:
       return "refused a client's database, and a library that ignores this goes on in the wrong "
-             "one; configure a database that exists";
+             "one or gets errors; configure a database that exists";
     case Kind::KeyLength:
       return "refused a key that is too long for the store; shorten the application's keys";
     case Kind::DataType:

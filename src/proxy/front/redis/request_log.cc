@@ -28,7 +28,8 @@ void RequestLog::monitor(const Command& command, Args args) const {
   if ((command.flags & redis::kAdmin) == 0 && worker_.console->is_sampled()) {
     worker_.watch->write_line(watch::Stream::RedisCommands,
                               monitor_line(std::chrono::system_clock::now(), database_,
-                                           peer_text(peer_), ShownRequest(args)));
+                                           peer_text(peer_), ShownRequest(args)),
+                              source_);
   }
 }
 

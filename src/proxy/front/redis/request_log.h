@@ -26,10 +26,15 @@ class RequestLog {
   using Args = std::span<const std::string_view>;
 
   /// `client_info`, the client's entry for CLIENT LIST, may be null. The arguments must outlive the
-  /// log.
+  /// log. `source` is that of its lines for watch::Hub.
   RequestLog(const ServiceContext& worker, const PeerAddress& peer, const ClientInfo* client_info,
-             std::uint32_t database, std::string_view pool)
-      : worker_(worker), peer_(peer), client_info_(client_info), database_(database), pool_(pool) {}
+             std::uint32_t database, std::string_view pool, std::string_view source = {})
+      : worker_(worker),
+        peer_(peer),
+        client_info_(client_info),
+        database_(database),
+        pool_(pool),
+        source_(source) {}
 
   // The monitor functions require that the worker has a watch hub.
 
@@ -58,6 +63,7 @@ class RequestLog {
   const ClientInfo* client_info_;
   std::uint32_t database_;
   std::string_view pool_;
+  std::string_view source_;
 };
 
 }  // namespace kvferry::front

@@ -20,6 +20,7 @@
 // Threads:   It is used on one worker.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -87,6 +88,7 @@ class RespClient final : public RespConnection {
   bool may_get_more(std::size_t unread_bytes, bool is_pushed = false);
   /// Returns true if the client has tracking on, or receives the invalidations of another.
   bool is_tracking() const;
+  Reach reach() const;
   const PipelineWindow& window() const { return window_; }
 
   // These methods serve an upgrade in place.
@@ -95,7 +97,8 @@ class RespClient final : public RespConnection {
   bool is_mid_exchange() const;
   /// Returns true if the client relies on something that the next process would not know.
   bool is_tied_to_process() const {
-    return is_tracking() || has_sent_script_ || is_in_wrong_database_ || options().reports_role;
+    return is_tracking() || has_sent_script_ || selection_ != Selection::Granted ||
+           options().reports_role;
   }
   void export_state(takeover::ClientState& state) const;
   /// Replaces begin(). Returns false if this process lacks the client's database or user.
@@ -125,7 +128,10 @@ class RespClient final : public RespConnection {
   /// What the client's scripts may call.
   struct ScriptRules {
     call::ClientRules rules;
-    std::optional<std::uint64_t> user_changes;  // RespAccess::changes() when they were described.
+    std::optional<std::uint64_t> user_changes;  // RespAccess::changes(), for which the rest holds.
+    bool is_described = false;                  // `rules` is set.
+    std::string check_argument;  // For acl::with_check(). It is empty until a script needs it.
+    std::array<std::uint32_t, 2> check_databases{};  // Those for which it was made.
   };
   enum class Intake : std::uint8_t {
     Whole,    // No request has been consumed in part.
@@ -152,6 +158,7 @@ class RespClient final : public RespConnection {
   void run(const redis::Command& command, Args args, std::string_view bytes);
   bool redirect(const redis::Command& command, Args args);
   void note_rejection(const redis::Command& command);
+  void forward(const redis::Request& request);
   void run_in_transaction(const redis::Request& request);
   void answer_here(const redis::Command& command, Args args);
   void run_handler(const CommandHandler& handler, const redis::Command& command, Args args,
@@ -162,7 +169,6 @@ class RespClient final : public RespConnection {
   void send_hooked(const redis::Request& request);
   redis::Request request_of(const redis::Command& command, Args args, std::string_view bytes);
   void send(const redis::Request& request);
-  void note_script(const redis::Command& command);
   void start_timing();
 
   // Permissions: resp_permissions.cc.
@@ -175,8 +181,16 @@ class RespClient final : public RespConnection {
   bool may_exec();
   bool may_stay();
   acl::Denial find_denial(const redis::Command& command, Args args, std::uint32_t arg_count);
-  void attach_script_rules(call::Call& call);
+  bool may_reach(const redis::Command& command);
+  bool is_database_meant(const redis::Command& command);
   void deny(const redis::Command& command, Args args, const acl::Denial& denial);
+
+  // Scripts: resp_scripts.cc.
+  void run_checked_script(const redis::Command& command, Args args);
+  bool needs_script_check() const;
+  void note_script(const redis::Command& command);
+  void renew_script_rules();
+  void attach_script_rules(call::Call& call);
 
   // CLIENT PAUSE and MONITOR: resp_console.cc.
   bool waits_for_pause(const resp::RequestRun& run);
@@ -237,7 +251,6 @@ class RespClient final : public RespConnection {
   bool has_pinned_ = false;   // The client has used a command that may need a pin.
   /// The client has sent EVAL, and may from now on send only the digest, as ioredis does.
   bool has_sent_script_ = false;
-  bool is_in_wrong_database_ = false;  // Its last SELECT was refused.
 };
 
 }  // namespace kvferry::front

@@ -13,6 +13,7 @@ RespConnection::RespConnection(Session& session)
   client_info_->edit_texts([this](ClientInfo::Texts& texts) {
     texts.address = peer_text(session_.peer());
     texts.local_address = local_address();
+    texts.pool = service_.pool_name();
     texts.descriptor = session_.stream_->fd();
   });
 }
@@ -39,6 +40,7 @@ void RespConnection::set_database(std::uint32_t database) {
     hold_later_requests();
   }
   database_ = database;
+  selection_ = Selection::Granted;
   client_info_->note_database(database);
 }
 

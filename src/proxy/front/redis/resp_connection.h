@@ -109,7 +109,8 @@ class RespConnection : public call::ReplySink {
     return worker().watch != nullptr && worker().watch->wants(watch::Stream::RedisCommands);
   }
   RequestLog request_log() const {
-    return {worker(), session_.peer(), client_info_.get(), database_, service_.pool_name_};
+    return {worker(),  session_.peer(),     client_info_.get(),
+            database_, service_.pool_name_, service_.watch_source()};
   }
 
   bool is_open() const { return session_.phase_ == Session::Phase::Open; }
@@ -121,6 +122,13 @@ class RespConnection : public call::ReplySink {
   void cancel_login_timeout() { session_.login_timer_.reset(); }
 
  protected:
+  /// The outcome of the client's last SELECT. Client libraries ignore errors during their set-up.
+  enum class Selection : std::uint8_t {
+    Granted,
+    Invalid,  // A server would have refused it too, so only FLUSHDB fails.
+    Refused,  // The client expects another database, so every command on data fails.
+  };
+
   explicit RespConnection(Session& session);
   ~RespConnection();
 
@@ -139,6 +147,7 @@ class RespConnection : public call::ReplySink {
   call::Target* own_target_ = nullptr;
   std::uint32_t database_ = 0;
   resp::Version version_ = resp::Version::Two;
+  Selection selection_ = Selection::Granted;
   bool allows_replicas_ = false;  // The client has sent READONLY.
   bool is_silent_ = false;        // The reply to the current request is suppressed.
   bool is_put_off_ = false;       // The current request will be dispatched again.

@@ -1,4 +1,5 @@
 // HELLO, RESET, SELECT, MULTI and EXEC, each of which involves several parts of a RespClient.
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -84,7 +85,6 @@ void RespClient::reset(ReplyWriter& reply) {
   mute_ = Mute::Off;
   is_silent_ = false;
   set_database(0);
-  is_in_wrong_database_ = false;
   allows_replicas_ = false;
   client_info_->edit_texts([](ClientInfo::Texts& texts) { texts.name.clear(); });
   login_.reset();
@@ -96,19 +96,35 @@ void RespClient::select(Args args, ReplyWriter& reply) {
   if (const std::string_view error = read_database(args[1], database); !error.empty()) {
     on_select_refused(args[1]);
     reply.error(error);
-  } else if (transaction_ == nullptr || !transaction_->select(args, database)) {
-    is_in_wrong_database_ = false;
+    return;
+  }
+  if (transaction_ != nullptr && transaction_->is_bound() && database != database_) {
+    selection_ = Selection::Refused;  // The pin's server has yet to grant it.
+    login_.access().set_free(false);
+  }
+  if (transaction_ == nullptr || !transaction_->select(args, database)) {
     set_database(database);
     reply.simple("OK");
   }
 }
 
-/// Clients ignore errors during their set-up, and would later flush a database that is not theirs.
 void RespClient::on_select_refused(std::string_view database) {
-  is_in_wrong_database_ = database != std::to_string(database_);
-  if (is_in_wrong_database_) {
-    warn_once({.kind = redis::StoreRefusal::Kind::Database});
+  std::int64_t number = -1;
+  const bool is_number = resp::read_integer(database, number);
+  if (is_number && number == database_) {
+    selection_ = Selection::Granted;
+    return;
   }
+  // A Redis Cluster has only database 0.
+  const std::int64_t usual_count =
+      options().cluster != nullptr ? 1 : std::max(RespOptions().databases, options().databases);
+  if (is_number && number >= 0 && number < usual_count && !options().ignores_refused_select) {
+    selection_ = Selection::Refused;
+    login_.access().set_free(false);
+  } else if (selection_ == Selection::Granted) {
+    selection_ = Selection::Invalid;
+  }
+  warn_once({.kind = redis::StoreRefusal::Kind::Database});
 }
 
 void RespClient::warn_once(const redis::StoreRefusal& refusal) {

@@ -66,6 +66,7 @@ void RespClient::monitor(resp::ReplyWriter& reply) {
     reply.error("ERR kvferry: too many clients are running MONITOR or watch");
     return;
   }
+  session_.watcher_->limit_to(reach());
   client_info_->note_monitor(true);
   reply.simple("OK");
 }

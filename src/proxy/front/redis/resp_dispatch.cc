@@ -70,6 +70,8 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
       service_.report_admin_command(session_, "redis", describe_admin_command(command, args));
     }
     run(command, args, bytes);
+  } else if (command.id == Id::Select && !is_put_off_ && !is_in_multi()) {
+    on_select_refused(args[1]);
   }
   if (mute_ == Mute::This && !is_put_off_) [[unlikely]] {
     mute_ = Mute::Off;
@@ -82,6 +84,10 @@ void RespClient::dispatch(Args args, std::string_view bytes) {
 /// Runs a command that has passed all checks.
 void RespClient::run(const Command& command, Args args, std::string_view bytes) {
   if (options().is_cluster_port && redirect(command, args)) [[unlikely]] {
+    return;
+  }
+  if (command.key_rule == redis::KeyRule::Script && needs_script_check()) [[unlikely]] {
+    run_checked_script(command, args);
     return;
   }
   // UNWATCH is queued like other commands, and has no effect there.
@@ -115,7 +121,13 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
   } else if (may_block && redis::waiting_of(command, args).is_possible) [[unlikely]] {
     has_pinned_ = true;
     blocking_.send(request);
-  } else if (transaction_ != nullptr && transaction_->is_bound()) [[unlikely]] {
+  } else {
+    forward(request);
+  }
+}
+
+void RespClient::forward(const redis::Request& request) {
+  if (transaction_ != nullptr && transaction_->is_bound()) [[unlikely]] {
     transaction_->send(request);
   } else {
     send(request);
@@ -338,13 +350,6 @@ Call& RespClient::make_call_for(const redis::Request& request) {
     sampler->observe(call, request);
   }
   return call;
-}
-
-void RespClient::note_script(const Command& command) {
-  has_sent_script_ = has_sent_script_ || command.id == Id::Eval || command.id == Id::EvalRo;
-  if (script_rules_ == nullptr) {
-    script_rules_ = std::make_unique<ScriptRules>();
-  }
 }
 
 /// The cache answers within the loop's iteration, during which the loop's clock stands still. A

@@ -84,7 +84,7 @@ void RespLogin::reset() {
     return;
   }
   const acl::User& user = access_.user();
-  set_authenticated(!connection_.options().password && user.is_on() && user.needs_no_password());
+  set_authenticated(!connection_.options().password && user.is_open());
   connection_.client_info().edit_texts(
       [](ClientInfo::Texts& texts) { texts.user = acl::kDefaultName; });
   if (!is_authenticated_) {

@@ -1,9 +1,9 @@
 // Checks the requests of a Redis client against the rules of its user and of the listener.
 #include <algorithm>
+#include <fmt/format.h>
 #include <string>
 #include <utility>
 
-#include "core/acl/script_rules.h"
 #include "core/base/check.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -29,6 +29,24 @@ bool is_always_allowed(const Command& command) {
 std::string_view name_of(const Command& command, RespClient::Args args) {
   return &command == &redis::unknown_command() ? args[0].substr(0, redis::kErrorPartBytesMax)
                                                : command.name;
+}
+
+/// Whether `command` acts on all pools, instead of confining itself to the caller's Reach.
+bool acts_on_process(const Command& command) {
+  switch (command.id) {
+    case redis::Id::ClientKill:
+    case redis::Id::ClientList:
+    case redis::Id::ClientUnblock:
+    case redis::Id::KvferryBackend:
+    case redis::Id::KvferryBigkeys:
+    case redis::Id::KvferryHotkeys:
+    case redis::Id::Monitor:
+    case redis::Id::SlowlogGet:
+    case redis::Id::SlowlogLen:
+      return false;
+    default:
+      return command.is_gated && command.routing == redis::Routing::Local;
+  }
 }
 
 /// Forwards a slow request to the backend connections that are reserved for such requests. The
@@ -113,16 +131,14 @@ bool RespClient::may_run(const Command& command, Args args) {
     deny(command, args, denial);
     return false;
   }
-  if (command.id == redis::Id::Flushdb && is_in_wrong_database_) {
-    reject(command,
-           "ERR kvferry: this connection's SELECT was refused, so FLUSHDB would empty database " +
-               std::to_string(database_) + " instead; select a database that exists");
+  if (!may_reach(command) || !is_database_meant(command)) {
     return false;
   }
   const CommandLimits* const limits = options().limits.get();
-  const bool has_denied = limits != nullptr && !limits->denied.has_none();
+  const bool needs_checks =
+      (limits != nullptr && !limits->denied.has_none()) || selection_ == Selection::Refused;
   if (login_.is_passthrough()) {
-    access.set_free(has_user && !has_denied);
+    access.set_free(has_user && !needs_checks);
     return true;
   }
   const bool goes_aside = options().slow_commands != nullptr && is_slow(command, args);
@@ -134,7 +150,7 @@ bool RespClient::may_run(const Command& command, Args args) {
   const acl::Additions& additions = user.additions();
   const bool has_limits = options().slow_commands != nullptr ||
                           additions.requests_per_second != 0 || !additions.pool.empty() ||
-                          has_denied;
+                          needs_checks;
   access.set_free(user.has_everything() && !has_limits);
   if (additions.requests_per_second != 0 && !is_always_allowed(command) &&
       !user.meter().take_request(additions.requests_per_second, loop().now())) {
@@ -151,6 +167,44 @@ bool RespClient::may_run(const Command& command, Args args) {
     take_slow_lane();
   }
   return true;
+}
+
+Reach RespClient::reach() const {
+  return service_.reach_of(login_.is_passthrough() ? nullptr : &login_.access().user());
+}
+
+/// Refuses a command that acts on the whole process, unless the client has logged in to all pools.
+bool RespClient::may_reach(const Command& command) {
+  if (!acts_on_process(command) || reach().is_total()) {
+    return true;
+  }
+  stats().denials.add(1);
+  reject(command,
+         std::string("NOPERM kvferry: '")
+             .append(command.name)
+             .append("' concerns all pools of this process, and another one needs a "
+                     "different login; log in as one of 'users', or use the admin server"));
+  return false;
+}
+
+/// Refuses a command that would use another database than the one that the client asked for.
+bool RespClient::is_database_meant(const Command& command) {
+  if (selection_ == Selection::Granted || (is_in_multi() && transaction_->selected())) {
+    return true;
+  }
+  const bool is_ours =
+      command.routing == redis::Routing::Local || command.routing == redis::Routing::Session;
+  const bool uses_data =
+      (!is_ours || command.id == redis::Id::Watch) && (command.flags & redis::kPubSub) == 0;
+  if (selection_ == Selection::Refused ? !uses_data : command.id != redis::Id::Flushdb) {
+    return true;
+  }
+  reject(command, fmt::format("ERR kvferry: this connection's SELECT was refused, so {} database "
+                              "{} instead; select a database that exists",
+                              command.id == redis::Id::Flushdb ? "FLUSHDB would empty"
+                                                               : "the command would use",
+                              database_));
+  return false;
 }
 
 /// Returns true if a request uses the backend connections that are reserved for slow commands. A
@@ -175,6 +229,9 @@ void RespClient::take_slow_lane() {
 bool RespClient::may_begin(const Command& command, const resp::RequestRun& run) {
   if (login_.access().is_free()) {
     return true;
+  }
+  if (selection_ == Selection::Refused) {
+    return false;
   }
   if (login_.is_passthrough()) {
     return !find_denial(command, run.args, run.arg_count);
@@ -206,21 +263,11 @@ bool RespClient::may_exec() {
   return std::ranges::all_of(block.commands, [&](const redis::QueuedCommand& queued) {
     const auto parsed = parser.parse(block.bytes.substr(queued.begin, queued.size_bytes));
     KVF_CHECK(parsed.is_done());  // It was parsed when it was queued.
+    if (queued.command->key_rule == redis::KeyRule::Script && needs_script_check()) {
+      return false;  // The script carries the earlier rules, or none.
+    }
     return !find_denial(*queued.command, parsed.value().args, queued.arg_count);
   });
-}
-
-/// Lets the store that runs a script of `call` check the script's commands as find_denial() would.
-void RespClient::attach_script_rules(call::Call& call) {
-  const RespAccess& access = login_.access();
-  if (std::exchange(script_rules_->user_changes, access.changes()) != access.changes()) {
-    static const CommandLimits kNoLimits;
-    const CommandLimits& limits = options().limits != nullptr ? *options().limits : kNoLimits;
-    script_rules_->rules.set(call.origin.client,
-                             acl::ScriptRules::describe(access.user(), limits.denied,
-                                                        may_administer() ? nullptr : &limits.open));
-  }
-  script_rules_->rules.attach(call.origin);
 }
 
 void RespClient::deny(const Command& command, Args args, const Denial& denial) {
@@ -235,9 +282,6 @@ void RespClient::deny(const Command& command, Args args, const Denial& denial) {
   if (login_.access().user().additions().role == acl::Role::Unset && is_reserved(command, args)) {
     error +=
         " (kvferry: it is for administrators; name it in 'allow', or give the user role=admin)";
-  }
-  if (command.id == redis::Id::Select) {
-    on_select_refused(args[1]);
   }
   reject(command, error);
 }

@@ -164,6 +164,13 @@ std::vector<SlowRequest> SlowLog::latest(std::size_t count,
   return requests;
 }
 
+std::vector<SlowRequest> SlowLog::latest(std::size_t count, const Reach& reach) const {
+  std::vector<SlowRequest> requests = latest(reach.is_total() ? count : kSlowLogLengthMax);
+  std::erase_if(requests, [&reach](const SlowRequest& one) { return !reach.has(one.pool); });
+  requests.resize(std::min(requests.size(), count));
+  return requests;
+}
+
 std::size_t SlowLog::length() const {
   const std::lock_guard lock(mutex_);
   return entries_.size();

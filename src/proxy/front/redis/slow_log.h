@@ -22,6 +22,7 @@
 #include "core/call/call.h"
 #include "core/protocol/memcache/command.h"
 #include "proxy/front/peer.h"
+#include "proxy/front/reach.h"
 
 namespace kvferry::front {
 
@@ -94,6 +95,8 @@ class SlowLog {
   /// that pool are returned.
   std::vector<SlowRequest> latest(std::size_t count,
                                   std::optional<std::uint64_t> pool_id = std::nullopt) const;
+  /// Returns up to `count` entries of the pools within `reach`, newest first.
+  std::vector<SlowRequest> latest(std::size_t count, const Reach& reach) const;
   std::size_t length() const;
   /// Returns the number of entries ever added.
   std::uint64_t total() const;

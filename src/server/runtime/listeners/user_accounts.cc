@@ -39,11 +39,11 @@ std::string UserAccounts::load_file() {
   if (!users) {
     return error_reply(users.error().text() + "; the users are unchanged");
   }
-  if (!users->has_own_default()) {
-    log_.write(base::LogLevel::Warning, "app",
-               "the ACL file does not define the user 'default', so clients that do not log in may "
-               "run every command",
-               {{"path", acl_file_}});
+  const acl::UserPtr present = users_.users()->default_user();
+  if (!users->has_own_default() && !(present->is_open() && present->has_everything())) {
+    return error_reply(acl_file_ +
+                       " does not define the user 'default', which would let clients run every "
+                       "command without a login; add that user; the users are unchanged");
   }
   replace(std::move(users).value());
   return "+OK\r\n";

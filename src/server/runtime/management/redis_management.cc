@@ -12,7 +12,7 @@ RedisManagement::RedisManagement(Setup setup)
       clients_max_(setup_.clients.max()),
       figures_(setup_.registry, setup_.store) {}
 
-void RedisManagement::info(const front::RespOptions& asker,
+void RedisManagement::info(const front::RespOptions& asker, const front::Reach& reach,
                            const std::vector<backend::LatencyMonitor>& monitors,
                            std::span<const std::string_view> names, std::string& out) {
   stats::compose_redis_info({.registry = setup_.registry,
@@ -25,7 +25,8 @@ void RedisManagement::info(const front::RespOptions& asker,
                              .workers = setup_.workers,
                              .io_engine = setup_.io_engine(),
                              .asker = asker,
-                             .monitors = monitors},
+                             .monitors = monitors,
+                             .reach = reach},
                             names, out);
 }
 

@@ -54,7 +54,8 @@ class RedisManagement {
 
   /// `asker` holds the options of the client's listener, and `monitors` belong to its pool.
   /// This appends the sections of INFO that `names` selects to `out`.
-  void info(const front::RespOptions& asker, const std::vector<backend::LatencyMonitor>& monitors,
+  void info(const front::RespOptions& asker, const front::Reach& reach,
+            const std::vector<backend::LatencyMonitor>& monitors,
             std::span<const std::string_view> names, std::string& out);
   stats::RedisSettings settings(const front::RespOptions& asker);
   /// Applies all of `changes` or none. Returns the error text, which is empty after a success.

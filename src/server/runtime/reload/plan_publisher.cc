@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "server/runtime/listeners/auth_file.h"
+#include "server/runtime/listeners/listener_access.h"
 #include "server/runtime/pools/layout_text.h"
 #include "server/runtime/stores/cache_use.h"
 
@@ -131,6 +132,7 @@ void PlanPublisher::publish() {
     listener.service.credentials = credentials_;
     describe_backends(listener);
   }
+  describe_access(setup_.model, setup_.ring.config(), plan->listeners, guarded_pools_);
   const auto& workers = setup_.workers.all();
   auto pending = std::make_shared<std::atomic<std::size_t>>(workers.size());
   const auto on_applied = [this, pending, version = version_] {

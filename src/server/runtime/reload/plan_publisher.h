@@ -68,6 +68,7 @@ class PlanPublisher {
 
   Setup setup_;
   std::shared_ptr<const front::Credentials> credentials_;  // Null if clients need no password.
+  std::shared_ptr<const front::GuardedPools> guarded_pools_;
   RoutePlans routes_;
   NearSpaces near_spaces_;
   std::unique_ptr<ListenSet> listeners_;

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "config/access_rules.h"
 #include "config/model.h"
 #include "lua/config_value.h"
 
@@ -16,6 +17,9 @@ inline lua::NamedPool::Kind named_pool_kind(const config::Model& model, const st
   const config::PoolConfig* const pool = model.process.memcached ? nullptr : model.find_pool(name);
   if (pool == nullptr) {
     return Kind::None;
+  }
+  if (!config::is_open_to_lua(model, *pool)) {
+    return Kind::Protected;
   }
   if (pool->is_ring()) {
     return pool->is_redis() ? Kind::RedisRing : Kind::MemcachedRing;

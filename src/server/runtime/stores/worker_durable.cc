@@ -5,7 +5,7 @@
 namespace kvferry::runtime {
 
 void WorkerDurable::apply(const DurablePlans& plans, net::Loop& loop, base::MemoryBudget& budget,
-                          local::StoreHub* hub) {
+                          const HubOf& hub_of) {
   by_pool_.clear();
   for (const auto& [pool, database] : plans) {
     const auto kept = std::ranges::find(targets_, database, &durable::DurableTarget::database);
@@ -13,7 +13,7 @@ void WorkerDurable::apply(const DurablePlans& plans, net::Loop& loop, base::Memo
                          ? kept->get()
                          : targets_
                                .emplace_back(std::make_unique<durable::DurableTarget>(
-                                   loop, database, budget, hub))
+                                   loop, database, budget, &hub_of(pool)))
                                .get();
   }
 }

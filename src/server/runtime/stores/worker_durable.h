@@ -4,6 +4,7 @@
 // Threads: one worker.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,10 +19,13 @@ namespace kvferry::runtime {
 
 class WorkerDurable {
  public:
-  /// Adopts `plans`, and retires the targets of other databases. The other arguments must outlive
+  /// Returns the channels of a pool, which must outlive this object.
+  using HubOf = std::function<local::StoreHub&(const std::string& pool)>;
+
+  /// Adopts `plans`, and retires the targets of other databases. `loop` and `budget` must outlive
   /// this object.
   void apply(const DurablePlans& plans, net::Loop& loop, base::MemoryBudget& budget,
-             local::StoreHub* hub);
+             const HubOf& hub_of);
   /// Returns null if the pool has no durable store.
   durable::DurableTarget* find(const std::string& pool) const;
   /// Destroys the retired targets that have answered all calls. Nothing may refer to them.

@@ -59,7 +59,11 @@ void WorkerListeners::apply(const std::vector<ListenerPlan>& plans,
   }
   for (ServiceSlot& slot : std::exchange(lingering_, {})) {
     if (has_target(slot)) {
-      connect(slot, slot.service->options());
+      front::ServiceOptions options = slot.service->options();
+      if (!plans.empty() && plans.front().service.guarded_pools != nullptr) {
+        options.guarded_pools = plans.front().service.guarded_pools;
+      }
+      connect(slot, options);
       lingering_.push_back(std::move(slot));
     } else {
       retire(std::move(slot));

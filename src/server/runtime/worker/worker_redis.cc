@@ -3,33 +3,37 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/protocol/redis_commands/script_cache.h"
 #include "proxy/placement/key_hash.h"
 #include "server/runtime/worker/worker_node.h"
 #include "store/durable/reports.h"
 
 namespace kvferry::runtime {
 
-void WorkerRedis::info(const front::RespOptions& asker, Args names, std::string& out) {
+void WorkerRedis::info(const front::RespOptions& asker, const front::Reach& reach, Args names,
+                       std::string& out) {
   static const std::vector<backend::LatencyMonitor> kNoMonitors;
   const pool::RedisPool* const pool = pools_.find(asker.pool);
   const std::size_t begin = out.size();
-  management_.info(asker, pool == nullptr ? kNoMonitors : pool->options().redis.latency_monitors,
-                   names, out);
+  management_.info(asker, reach,
+                   pool == nullptr ? kNoMonitors : pool->options().redis.latency_monitors, names,
+                   out);
   if (const durable::DurableTarget* const store = durable_.find(asker.pool)) {
     durable::add_to_info(*store->database(), begin, out);
   }
 }
 
 /// If several servers have the label, this prefers the one in the client's own pool.
-void WorkerRedis::ask_backend(const front::RespOptions& asker, std::string_view label,
-                              call::Call& call, const redis::Request& request) {
+void WorkerRedis::ask_backend(const front::RespOptions& asker, const front::Reach& reach,
+                              std::string_view label, call::Call& call,
+                              const redis::Request& request) {
   pool::RedisBackend* chosen = nullptr;
   bool is_own = false;
   pools_.for_each([&](const pool::RedisPool& pool) {
     for (const auto& backend : pool.backends()) {
       const std::string& name = backend->server().label;
       const bool is_meant = name == label || pool.options().name + "/" + name == label;
-      if (is_meant && !is_own) {
+      if (is_meant && !is_own && reach.has(pool.options().name)) {
         chosen = backend.get();
         is_own = pool.options().name == asker.pool;
       }
@@ -110,6 +114,18 @@ bool WorkerRedis::owns_key(std::string_view key) {
 bool WorkerRedis::has_been_steady_since(base::SteadyTime time) {
   const convergence::WorkerService* const service = node_.convergence_service();
   return service == nullptr || service->has_been_steady_since(time);
+}
+
+std::shared_ptr<const std::string> WorkerRedis::find_script(std::string_view digest) {
+  const convergence::WorkerService* const service = node_.convergence_service();
+  const std::optional<redis::ScriptDigest> parsed = redis::ScriptDigest::parse(digest);
+  return service != nullptr && parsed ? service->scripts().find(*parsed) : nullptr;
+}
+
+void WorkerRedis::keep_script(std::string_view body) {
+  if (const convergence::WorkerService* const service = node_.convergence_service()) {
+    service->scripts().add(body);
+  }
 }
 
 std::uint16_t WorkerRedis::key_slot(std::string_view key) {

@@ -28,7 +28,8 @@ class WorkerRedis final : public front::RedisHost {
               const WorkerDurable& durable, const WorkerNode& node) noexcept
       : management_(management), pools_(pools), durable_(durable), node_(node) {}
 
-  void info(const front::RespOptions& asker, Args names, std::string& out) override;
+  void info(const front::RespOptions& asker, const front::Reach& reach, Args names,
+            std::string& out) override;
   Settings settings(const front::RespOptions& asker) override {
     return management_.settings(asker);
   }
@@ -41,7 +42,8 @@ class WorkerRedis final : public front::RedisHost {
                const std::shared_ptr<front::LaterReply>& reply) override {
     management_.operate(args, version, reply);
   }
-  void ask_backend(const front::RespOptions& asker, std::string_view label, call::Call& call,
+  void ask_backend(const front::RespOptions& asker, const front::Reach& reach,
+                   std::string_view label, call::Call& call,
                    const redis::Request& request) override;
   bool ask_pool(const front::RespOptions& asker, call::Call& call,
                 const redis::Request& request) override;
@@ -56,6 +58,8 @@ class WorkerRedis final : public front::RedisHost {
   void warn(std::string_view client, std::string_view message) override;
   bool owns_key(std::string_view key) override;
   bool has_been_steady_since(base::SteadyTime time) override;
+  std::shared_ptr<const std::string> find_script(std::string_view digest) override;
+  void keep_script(std::string_view body) override;
   std::uint16_t key_slot(std::string_view key) override;
   void lend(front::OwnAnswer* own) override { own_answer_ = own; }
   /// Returns the OwnAnswer of the session whose request is being passed to the scripts, or null.

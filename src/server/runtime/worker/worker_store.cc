@@ -8,16 +8,22 @@
 #include "store/local/flash/write_barrier.h"
 
 namespace kvferry::runtime {
+namespace {
+
+auto poster_to(net::Loop& loop) {
+  return [mailbox = loop.mailbox()](std::function<void()> work) { mailbox->post(std::move(work)); };
+}
+
+}  // namespace
 
 WorkerStore::WorkerStore(const Setup& setup)
     : loop_(setup.loop),
       budget_(setup.budget),
       registry_(setup.registry),
       clock_(setup.clock),
-      hub_(setup.exchange, setup.index,
-           [mailbox = setup.loop.mailbox()](std::function<void()> work) {
-             mailbox->post(std::move(work));
-           }),
+      exchange_(setup.exchange),
+      index_(setup.index),
+      hub_(setup.exchange, setup.index, poster_to(setup.loop)),
       store_(setup.items, setup.budget, setup.options, &hub_),
       clock_timer_(net::Timer::Callback::to<&WorkerStore::tick_clock>(this)) {
   registry_.add(stats::StatsRegistry::PubsubEntry{
@@ -27,6 +33,15 @@ WorkerStore::WorkerStore(const Setup& setup)
 }
 
 WorkerStore::~WorkerStore() = default;
+
+local::StoreHub& WorkerStore::hub_of(const std::string& directory) {
+  local::StoreHub& hub =
+      durable_hubs_.try_emplace(directory, exchange_.sibling(directory), index_, poster_to(loop_))
+          .first->second;
+  registry_.add(stats::StatsRegistry::PubsubEntry{
+      .pool = {}, .stats = hub.shared_stats(), .counts = hub.shared_counts()});
+  return hub;
+}
 
 base::Result<void> WorkerStore::open_flash(bool tries_page_cache) {
   if (memcache_server().store().config().flash == nullptr) {

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <memory>
+#include <string>
 
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
@@ -55,6 +57,8 @@ class WorkerStore {
     return flash_gate_ == nullptr ? &store_.redis_server() : nullptr;
   }
   local::StoreHub& hub() { return hub_; }
+  /// Returns the channels of the durable store in `directory`. They live as long as this object.
+  local::StoreHub& hub_of(const std::string& directory);
   /// Returns the target for a listener whose routes or scripts, `routes`, may have near caches.
   /// With a flash tier that is `barrier`, which this makes or updates.
   call::Target& guard(call::Target& routes, std::shared_ptr<local::WriteBarrier>& barrier);
@@ -75,7 +79,10 @@ class WorkerStore {
   base::MemoryBudget& budget_;
   stats::StatsRegistry& registry_;
   const local::StoreClock& clock_;
+  local::StoreExchange& exchange_;
+  const std::size_t index_;
   local::StoreHub hub_;
+  std::map<std::string, local::StoreHub> durable_hubs_;
   local::EmbeddedStore store_;
   std::unique_ptr<local::FlashReads> flash_reads_;  // Both are null without a flash tier.
   std::unique_ptr<local::FlashGate> flash_gate_;

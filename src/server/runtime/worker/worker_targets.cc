@@ -121,7 +121,13 @@ void WorkerTargets::apply(const Plan& plan, backend::PoolEvents& events) {
 void WorkerTargets::apply_pools(const Plan& plan, const pool::PoolContext& context) {
   pools_.apply(context, plan.pools, backend::Protocol::Memcached);
   redis_pools_.apply(context, plan.pools, backend::Protocol::Redis);
-  durable_.apply(plan.databases, loop_, *setup_.budget, &store_.hub());
+  durable_.apply(plan.databases, loop_, *setup_.budget, [&](const std::string& name) -> auto& {
+    // A ring keeps its channels with those of the cache.
+    const ring::NodeConfig* const node = node_.config();
+    return node != nullptr && node->store_name() == name
+               ? store_.hub()
+               : store_.hub_of(plan.databases.at(name)->path());
+  });
   pool_handles_.rebind();
   for (const pool::Pool* const pool : pools_.changed()) {
     announce_backends(*pool, *setup_.registry);

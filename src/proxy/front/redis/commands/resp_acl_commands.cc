@@ -56,9 +56,23 @@ void acl_command(const CommandContext& context, CommandArgs args, ReplyWriter& r
                   reply);
 }
 
-void acl_set_user(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+/// Returns false, and writes the error, if the users cannot be changed through this connection.
+bool may_change_users(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
   if (context.is_auth_passthrough) {
     acl_in_passthrough(context, args, reply);
+    return false;
+  }
+  if (context.options.is_on_ring_node) {
+    reply.error(
+        "ERR kvferry: this would change the users of only one node; edit 'users' in the ring's "
+        "shared.yml, or in each node's file, and deploy the change to all nodes");
+    return false;
+  }
+  return true;
+}
+
+void acl_set_user(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
+  if (!may_change_users(context, args, reply)) {
     return;
   }
   for (const std::string_view rule : args.subspan(3)) {
@@ -74,8 +88,7 @@ void acl_set_user(const CommandContext& context, CommandArgs args, ReplyWriter& 
 }
 
 void acl_delete_users(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
-  if (context.is_auth_passthrough) {
-    acl_in_passthrough(context, args, reply);
+  if (!may_change_users(context, args, reply)) {
     return;
   }
   acl_command(context, args, reply);
@@ -86,8 +99,7 @@ void acl_delete_users(const CommandContext& context, CommandArgs args, ReplyWrit
 
 /// ACL LOAD and ACL SAVE run on the control thread, because a worker must not block on a file.
 void acl_load_or_save(const CommandContext& context, CommandArgs args, ReplyWriter& reply) {
-  if (context.is_auth_passthrough) {
-    acl_in_passthrough(context, args, reply);
+  if (!may_change_users(context, args, reply)) {
     return;
   }
   const std::shared_ptr<LaterReply> later = context.defer_to_any_thread();

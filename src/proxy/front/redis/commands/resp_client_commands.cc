@@ -74,13 +74,23 @@ void client_info(const CommandContext& context, CommandArgs /*args*/, ReplyWrite
                  client_line(context.client_info, steady_ms(context.worker.loop.now())) + "\n");
 }
 
+using Clients = std::vector<std::shared_ptr<ClientInfo>>;
+
+Clients clients_within(const ClientRegistry& registry, const Reach& reach) {
+  Clients clients = registry.list();
+  if (!reach.is_total()) {
+    std::erase_if(clients, [&reach](const auto& one) { return !reach.has(one->texts().pool); });
+  }
+  return clients;
+}
+
 /// Returns one line for each client of the given type. A non-empty `ids` restricts the list
 /// further.
-std::string list_clients(const ClientRegistry& clients, const std::vector<std::uint64_t>& ids,
+std::string list_clients(const Clients& clients, const std::vector<std::uint64_t>& ids,
                          ClientFilter::Type type, std::int64_t now_ms) {
   const ClientFilter filter{.type = type};
   std::string text;
-  for (const auto& client_info : clients.list()) {
+  for (const auto& client_info : clients) {
     const bool is_named = ids.empty() || std::ranges::find(ids, client_info->id()) != ids.end();
     if (is_named && filter.matches(*client_info, now_ms)) {
       text.append(client_line(*client_info, now_ms)).append("\n");
@@ -114,10 +124,12 @@ void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& r
   // Each worker first publishes the buffer sizes of its clients.
   ClientInfo::post_all(
       clients->list(), [](RespClient& client) { client.note_buffers(); },
-      [clients, ids, type = filter.type, now_ms = steady_ms(context.worker.loop.now()),
-       version = context.version, later = context.defer_to_any_thread()] {
+      [clients, reach = context.reach(), ids, type = filter.type,
+       now_ms = steady_ms(context.worker.loop.now()), version = context.version,
+       later = context.defer_to_any_thread()] {
         std::string text;
-        ReplyWriter(version, text).verbatim("txt", list_clients(*clients, ids, type, now_ms));
+        ReplyWriter(version, text)
+            .verbatim("txt", list_clients(clients_within(*clients, reach), ids, type, now_ms));
         later->answer(std::move(text));
       });
 }
@@ -126,7 +138,7 @@ void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& r
 std::int64_t kill_others(const CommandContext& context, const ClientFilter& filter) {
   const std::int64_t now_ms = steady_ms(context.worker.loop.now());
   std::int64_t count = 0;
-  for (const auto& client_info : context.worker.clients->list()) {
+  for (const auto& client_info : clients_within(*context.worker.clients, context.reach())) {
     if (client_info.get() != &context.client_info && filter.matches(*client_info, now_ms)) {
       ++count;
       ClientInfo::post(client_info, [](RespClient& client) { client.kill(); });
@@ -202,7 +214,7 @@ void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter
   } else {
     const auto other =
         id <= 0 ? nullptr : context.worker.clients->find(static_cast<std::uint64_t>(id));
-    if (other == nullptr || !other->is_waiting()) {
+    if (other == nullptr || !other->is_waiting() || !context.reach().has(other->texts().pool)) {
       reply.integer(0);
       return;
     }

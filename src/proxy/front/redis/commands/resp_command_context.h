@@ -19,12 +19,12 @@
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "proxy/front/redis/later_reply.h"
+#include "proxy/front/redis/resp_access.h"
 #include "proxy/front/service.h"
 
 namespace kvferry::front {
 
 class ClientInfo;
-class RespAccess;
 
 /// The words of a request, beginning with the command name.
 using CommandArgs = std::span<const std::string_view>;
@@ -74,6 +74,8 @@ struct CommandContext {
   bool is_subscribed;
   bool is_auth_passthrough;  // The backends authenticate the client; kvferry has no users for it.
   ConnectionControl& connection;
+
+  Reach reach() const { return service.reach_of(is_auth_passthrough ? nullptr : &access.user()); }
 
   /// Like ConnectionControl::defer_reply(), for a reply that another thread may complete.
   std::shared_ptr<LaterReply> defer_to_any_thread() const {

@@ -113,7 +113,7 @@ void answer_info(const CommandContext& context, CommandArgs args, resp::ReplyWri
   }
   const CommandArgs sections = args.subspan(1);
   std::string text;
-  host->info(context.options, sections, text);
+  host->info(context.options, context.reach(), sections, text);
   std::optional<KeyspaceGap> gap = cut_keyspace(text);
   if (host->has_sole_store_server(context.options) &&
       std::ranges::none_of(sections, is_proxy_section)) {

@@ -47,8 +47,11 @@ std::optional<KeyReportQuery> read_key_report_query(const CommandContext& contex
                             observe::kReportedKeysMax));
     return std::nullopt;
   }
-  const std::string_view pool = rest.empty() ? std::string_view() : rest[0];
-  if (!pool.empty() && !sampler->tracker()->pools().contains(std::string(pool))) {
+  const Reach reach = context.reach();
+  const std::string_view usual = reach.is_total() ? std::string_view() : sampler->pool();
+  const std::string_view pool = rest.empty() || rest[0].empty() ? usual : rest[0];
+  if (pool != usual &&
+      !(reach.has(pool) && sampler->tracker()->pools().contains(std::string(pool)))) {
     reply.error(fmt::format("ERR kvferry: no listener serves a pool '{}'; leave it out to see all",
                             observe::escape_key(pool)));
     return std::nullopt;

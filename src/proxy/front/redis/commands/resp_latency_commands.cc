@@ -87,7 +87,7 @@ void slow_log_get(const CommandContext& context, CommandArgs args, ReplyWriter& 
     return;
   }
   const std::vector<SlowRequest> requests = context.worker.console->slow_log.latest(
-      count == -1 ? kSlowLogLengthMax : static_cast<std::size_t>(count));
+      count == -1 ? kSlowLogLengthMax : static_cast<std::size_t>(count), context.reach());
   reply.array(requests.size());
   for (const SlowRequest& request : requests) {
     write_slow(request, reply);
@@ -95,7 +95,10 @@ void slow_log_get(const CommandContext& context, CommandArgs args, ReplyWriter& 
 }
 
 void slow_log_length(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
-  reply.integer(static_cast<std::int64_t>(context.worker.console->slow_log.length()));
+  const SlowLog& log = context.worker.console->slow_log;
+  const Reach reach = context.reach();
+  reply.integer(static_cast<std::int64_t>(
+      reach.is_total() ? log.length() : log.latest(kSlowLogLengthMax, reach).size()));
 }
 
 void slow_log_reset(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {

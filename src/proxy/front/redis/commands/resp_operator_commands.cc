@@ -165,7 +165,7 @@ void send_to_backend(const CommandContext& context, std::string_view label, Comm
   }
   std::string bytes;
   resp::append_request(request, bytes);
-  host->ask_backend(context.options, label, call,
+  host->ask_backend(context.options, context.reach(), label, call,
                     redis::Request{.command = *redis::resolve(request).command,
                                    .args = request,
                                    .arg_count = static_cast<std::uint32_t>(request.size()),

@@ -28,7 +28,7 @@ void RespClient::client_tracking(Args args, resp::ReplyWriter& reply) {
   std::shared_ptr<ClientInfo> receiver;
   const auto client_exists = [&](std::uint64_t id) {
     receiver = worker().clients->find(id);
-    return receiver != nullptr;
+    return receiver != nullptr && reach().has(receiver->texts().pool);
   };
   TrackingMode mode = tracking_mode();
   const bool was_on = mode.is_on;
@@ -128,6 +128,7 @@ bool RespClient::is_tracking() const {
 
 void RespClient::check_again() {
   login_.access().set_free(false);
+  client_info_->edit_texts([this](ClientInfo::Texts& texts) { texts.pool = service_.pool_name(); });
   if (script_rules_ != nullptr) {
     script_rules_->user_changes.reset();
   }

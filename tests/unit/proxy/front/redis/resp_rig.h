@@ -180,7 +180,8 @@ class HeldRedisTarget final : public call::Target, public call::ReplySource, pub
 /// Knows little of a process, and keeps what it was told to do.
 class FakeRedisHost final : public RedisHost {
  public:
-  void info(const RespOptions& /*asker*/, Args names, std::string& out) override {
+  void info(const RespOptions& /*asker*/, const Reach& /*reach*/, Args names,
+            std::string& out) override {
     out += "# " + (names.empty() ? std::string("all") : std::string(names[0])) + "\r\n";
   }
   Settings settings(const RespOptions& /*asker*/) override { return known; }
@@ -197,8 +198,8 @@ class FakeRedisHost final : public RedisHost {
       reply->answer("+DONE\r\n");
     }
   }
-  void ask_backend(const RespOptions& /*asker*/, std::string_view label, call::Call& call,
-                   const redis::Request& request) override {
+  void ask_backend(const RespOptions& /*asker*/, const Reach& /*reach*/, std::string_view label,
+                   call::Call& call, const redis::Request& request) override {
     asked = std::string(label) + " " + std::string(request.bytes);
     call::answer(call, "+ASKED\r\n", memcache::ReplyCode::Ok);
   }
