@@ -261,6 +261,7 @@ std::optional<IoEngine> parse_io_engine(std::string_view word) noexcept;
 struct AdminOptions {
   Endpoint endpoint;
   Secret token;
+  std::optional<net::TlsOptions> tls{};
 
   friend bool operator==(const AdminOptions&, const AdminOptions&) = default;
 };

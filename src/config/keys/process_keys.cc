@@ -16,6 +16,7 @@
 #include "config/routes/route_writer.h"
 #include "config/syntax/scalar.h"
 #include "config/syntax/variables.h"
+#include "config/tls_reader.h"
 
 namespace kvferry::config {
 namespace {
@@ -304,6 +305,17 @@ constexpr Key<AdminOptions> kAdminKeys[] = {
       .most = 512,
       .doc = "Bearer token for all paths except `/healthz`, `/readyz` and the dashboard's files."},
      kField<AdminOptions, &AdminOptions::token>},
+    {{.name = "tls",
+      .type = ValueType::Mapping,
+      .hint = "write tls: {cert: FILE, key: FILE}",
+      .doc = "HTTPS, with the [keys of a listener's TLS](#tls-of-a-listener). Only `/healthz` and "
+             "`/readyz` then also answer in plain HTTP."},
+     {[](AdminOptions& admin, const Value& value, Reader& reader) {
+        read_tls(value, net::TlsRole::Server, reader, admin.tls);
+      },
+      [](const AdminOptions& admin, const Writer& writer) {
+        return write_tls(admin.tls, writer);
+      }}},
 };
 
 constexpr Key<StoreOptions> kStoreKeys[] = {

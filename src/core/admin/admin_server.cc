@@ -23,6 +23,10 @@ std::string_view route_method(const http::Request& request) noexcept {
   return request.method == "HEAD" ? std::string_view("GET") : request.method;
 }
 
+bool is_probe(const http::Request& request) noexcept {
+  return request.path == kHealthPath || request.path == kReadinessPath;
+}
+
 bool has_bearer(const http::Request& request, std::string_view token) noexcept {
   const std::string_view given = request.field("authorization").value_or("");
   return given.starts_with(kBearer) && is_same_token(given.substr(kBearer.size()), token);
@@ -174,8 +178,7 @@ void AdminServer::note_activity(const Connection& connection) {
 }
 
 bool AdminServer::is_allowed(const http::Request& request) const noexcept {
-  return options_.token.empty() || request.path == kHealthPath || request.path == kReadinessPath ||
-         has_bearer(request, options_.token);
+  return options_.token.empty() || is_probe(request) || has_bearer(request, options_.token);
 }
 
 std::string AdminServer::list_routes() const {
@@ -209,7 +212,12 @@ http::Response AdminServer::run(const Route& route, const http::Request& request
   return route.handler(request);
 }
 
-http::Response AdminServer::answer(const http::Request& request, const net::Address& peer) const {
+http::Response AdminServer::answer(const http::Request& request, const net::Address& peer,
+                                   bool is_tls) const {
+  // A redirect would let a client go on sending its token in clear text without anyone noticing.
+  if (options_.tls != nullptr && !is_tls && !is_probe(request)) {
+    return {.status = 403, .body = "this path is served only with TLS; use https://\n"};
+  }
   if (options_.serve_static_file != nullptr) {
     if (std::optional<http::Response> file = options_.serve_static_file(request)) {
       return std::move(*file);

@@ -2,7 +2,7 @@
 //
 // "/" lists the routes, and "/healthz" reports to load balancers whether to send traffic. The owner
 // registers all other routes. If a bearer token is set, it guards everything except /healthz and
-// kReadinessPath.
+// kReadinessPath. With TLS, only those two paths are also served in plain HTTP, on the same port.
 //
 // A route that changes something refuses web browsers and logs each use. That is every route except
 // those that add_route() registers for GET.
@@ -42,6 +42,7 @@ namespace kvferry::admin {
 struct AdminOptions {
   net::Address listen;
   std::string token = {};  // Empty if no token is required.
+  net::TlsContextPtr tls = {};
   std::size_t connections_max = 64;
   base::Millis idle_timeout{30000};
   base::Log* log = nullptr;  // Receives the changes, if set. It must outlive the server.
@@ -100,6 +101,8 @@ class AdminServer final : private net::AcceptHandler {
   const std::string& token() const noexcept { return options_.token; }
   /// The new token also applies to the connections that are open.
   void set_token(std::string token) { options_.token = std::move(token); }
+  /// Open TLS connections keep their certificate. Null switches TLS off.
+  void set_tls(net::TlsContextPtr tls) { options_.tls = std::move(tls); }
 
   /// Makes /healthz return 503 while `is_draining` is true.
   void set_draining(bool is_draining) noexcept { is_draining_ = is_draining; }
@@ -132,7 +135,7 @@ class AdminServer final : private net::AcceptHandler {
   /// Moves `connection` to the end of connections_.
   void note_activity(const Connection& connection);
 
-  http::Response answer(const http::Request& request, const net::Address& peer) const;
+  http::Response answer(const http::Request& request, const net::Address& peer, bool is_tls) const;
   http::Response run(const Route& route, const http::Request& request,
                      const net::Address& peer) const;
   std::string list_routes() const;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/net/tls_filter.h"
 
 namespace kvferry::admin {
 namespace {
@@ -25,6 +26,13 @@ AdminServer::Connection::Connection(AdminServer& server, net::StreamPtr stream,
 
 void AdminServer::Connection::on_data(std::string_view bytes) {
   if (phase_ == Phase::Closing) {
+    return;
+  }
+  const net::TlsContextPtr& tls = server_.options_.tls;
+  if (!std::exchange(has_input_, true) && tls != nullptr && net::begins_tls(bytes)) {
+    if (!net::TlsFilter::take_over(*stream_, tls, bytes)) {
+      server_.forget(*this);
+    }
     return;
   }
   input_ += bytes;
@@ -104,9 +112,9 @@ bool AdminServer::Connection::answer_next() {
     return true;
   }
   const http::Request& request = outcome.value();
-  send(server_.answer(request, peer_), {.keep_alive = request.keep_alive,
-                                        .is_http10 = request.is_http10,
-                                        .is_head = request.method == "HEAD"});
+  send(server_.answer(request, peer_, stream_->is_tls()), {.keep_alive = request.keep_alive,
+                                                           .is_http10 = request.is_http10,
+                                                           .is_head = request.method == "HEAD"});
   input_.erase(0, request.size_bytes);
   sent_continue_ = false;
   push_deadline();

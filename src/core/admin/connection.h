@@ -4,6 +4,7 @@
 //      |                                          |
 //      +--- error, close requested, end of input -+--> Closing (sends the rest, reads nothing)
 //
+// If the server has TLS, the client's first byte decides whether the connection uses it.
 // A connection is Pending, and reads nothing, until a handler's response is complete.
 //
 // Only AdminServer uses this class.
@@ -62,6 +63,7 @@ class AdminServer::Connection final : public net::StreamHandler {
   std::size_t body_queued_bytes_ = 0;
   bool keeps_alive_ = true;  // False once the last response has begun.
   Phase phase_ = Phase::Reading;
+  bool has_input_ = false;
   bool has_ended_ = false;      // The peer sends no more.
   bool sent_continue_ = false;  // For the request that is being received.
 };

@@ -111,6 +111,15 @@ TlsFilter::~TlsFilter() {
   SSL_free(session_);
 }
 
+bool TlsFilter::take_over(Stream& stream, TlsContextPtr context, std::string_view bytes) {
+  KVF_CHECK(context->role() == TlsRole::Server && stream.output_bytes() == 0);
+  if (!stream.start_tls(std::move(context))) {
+    return false;
+  }
+  stream.tls_->on_data(bytes);
+  return true;
+}
+
 std::size_t TlsFilter::take_received(char* to, std::size_t size_max) noexcept {
   const std::size_t size = std::min(size_max, incoming_.size());
   if (size != 0) {  // An empty view may be null, which memcpy() forbids.

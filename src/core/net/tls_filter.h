@@ -44,6 +44,11 @@ inline constexpr std::size_t kTlsHandshakeBytesMax = std::size_t{128} * 1024;
 /// The most output that one flush encrypts.
 inline constexpr std::size_t kTlsFlushBytes = std::size_t{128} * 1024;
 
+/// Returns true if a client whose first input is `bytes` begins a TLS handshake.
+inline bool begins_tls(std::string_view bytes) noexcept {
+  return bytes.starts_with('\x16');
+}
+
 class TlsFilter final : public StreamHandler {
  public:
   /// Takes ownership of `session`. A server starts at once, and a client once it is connected.
@@ -51,6 +56,11 @@ class TlsFilter final : public StreamHandler {
   TlsFilter(const TlsFilter&) = delete;
   TlsFilter& operator=(const TlsFilter&) = delete;
   ~TlsFilter();
+
+  /// Starts TLS on an accepted stream whose client has begun a handshake with `bytes`, the first
+  /// input. Only the handler's on_data() may call it, as its last step. Returns false as
+  /// Stream::start_tls() does.
+  static bool take_over(Stream& stream, TlsContextPtr context, std::string_view bytes);
 
   /// Sets the handler that receives the decrypted input. The filter keeps a pointer to it.
   void set_inner(StreamHandler& inner) noexcept { inner_ = &inner; }

@@ -436,8 +436,9 @@ base::Result<void> Server::apply(Configuration next) {
   if (auto opened = durable_.prepare(next, succession_.is_under_way()); !opened) {
     return opened;
   }
-  if (auto opened = admin_.prepare(next.model.process, listeners->shares_ports()); !opened) {
-    return opened;
+  auto admin_secrets = admin_.prepare(next.model.process, listeners->shares_ports());
+  if (!admin_secrets) {
+    return std::move(admin_secrets).error();
   }
   if (auto prepared = prepare_node(next.node, ring_, sentinel_); !prepared) {
     return prepared;
@@ -465,7 +466,7 @@ base::Result<void> Server::apply(Configuration next) {
                          : nullptr;
   running_ = std::move(next);
   const config::ProcessOptions& process = config().process;
-  admin_.commit();
+  admin_.commit(std::move(admin_secrets).value());
   durable_.commit(running_);
   pools_.commit(std::move(pools).value(), config());
   plans_.commit(std::move(listeners).value());

@@ -1,29 +1,45 @@
 #include "server/runtime/management/admin_endpoint.h"
 
+#include <variant>
+
 #include "config/syntax/secret.h"
 #include "core/net/listen_address.h"
+#include "core/net/tls_context.h"
 #include "server/dashboard/static_files.h"
 
 namespace kvferry::runtime {
 
-base::Result<void> AdminEndpoint::prepare(const config::ProcessOptions& process, bool reuse_port) {
+base::Result<AdminEndpoint::Secrets> AdminEndpoint::prepare(const config::ProcessOptions& process,
+                                                            bool reuse_port) {
   const std::optional<config::AdminOptions>& options = process.admin;
   if (!options) {
     retire();
-    return {};
+    return Secrets();
   }
   auto token = config::read_secret(options->token, process.secret_files);
   if (!token) {
     return base::Error(token.error().code(), "admin: token: " + token.error().text());
   }
-  prepared_token_ = std::move(token).value();
-  return options->endpoint == endpoint_ ? base::Result<void>()
-                                        : open(options->endpoint, reuse_port);
+  Secrets secrets{.token = std::move(token).value()};
+  if (options->tls) {
+    auto opened = net::TlsContext::open(*options->tls, "admin", control_.tls.get());
+    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+      return base::Error(base::ErrorCode::InvalidInput, "admin: tls: " + problem->text);
+    }
+    secrets.tls = std::get<net::TlsContextPtr>(std::move(opened));
+  }
+  if (options->endpoint != endpoint_) {
+    if (auto opened = open(options->endpoint, secrets, reuse_port); !opened) {
+      return std::move(opened).error();
+    }
+  }
+  return secrets;
 }
 
-void AdminEndpoint::commit() {
+void AdminEndpoint::commit(Secrets secrets) {
   if (server_ != nullptr) {
-    server_->set_token(prepared_token_);
+    server_->set_token(std::move(secrets.token));
+    server_->set_tls(std::move(secrets.tls));
   }
 }
 
@@ -39,7 +55,8 @@ void AdminEndpoint::set_draining() {
   }
 }
 
-base::Result<void> AdminEndpoint::open(const config::Endpoint& endpoint, bool reuse_port) {
+base::Result<void> AdminEndpoint::open(const config::Endpoint& endpoint, const Secrets& secrets,
+                                       bool reuse_port) {
   auto address = endpoint.is_unix() ? net::Address::from_path(endpoint.path)
                                     : net::resolve_listen_address(endpoint.host, endpoint.port);
   if (!address) {
@@ -47,7 +64,8 @@ base::Result<void> AdminEndpoint::open(const config::Endpoint& endpoint, bool re
   }
   auto opened = admin::AdminServer::open(
       *control_.loop, admin::AdminOptions{.listen = *address,
-                                          .token = prepared_token_,
+                                          .token = secrets.token,
+                                          .tls = secrets.tls,
                                           .log = control_.log.get(),
                                           .serve_static_file = &dashboard::serve_static_file,
                                           .reuse_port = reuse_port});

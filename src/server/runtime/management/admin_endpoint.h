@@ -32,6 +32,12 @@ class AdminEndpoint {
     std::function<void(admin::AdminServer&)> add_routes{};
   };
 
+  /// What prepare() has read from the files.
+  struct Secrets {
+    std::string token{};
+    net::TlsContextPtr tls{};
+  };
+
   /// `control` must outlive this object. The handlers run on the control thread, for HTTP requests.
   AdminEndpoint(const ControlContext& control, Handlers handlers)
       : control_(control), handlers_(std::move(handlers)) {}
@@ -39,10 +45,10 @@ class AdminEndpoint {
   /// Listens as `process.admin` says, or closes the port if that is unset. If a new address cannot
   /// be bound, the old one stays open. With `reuse_port`, a port that is opened now may be shared
   /// with another process.
-  base::Result<void> prepare(const config::ProcessOptions& process, bool reuse_port = false);
-  /// Gives a port that has stayed open the token of the last prepare(). A reload that fails in
-  /// between thus keeps the old token.
-  void commit();
+  base::Result<Secrets> prepare(const config::ProcessOptions& process, bool reuse_port = false);
+  /// Gives a port that has stayed open the result of prepare(). A reload that fails in between thus
+  /// keeps the old token and certificate.
+  void commit(Secrets secrets);
   /// Closes the listener for good. Its connections stay open.
   void stop_listening();
   /// Returns an empty text if no token is configured.
@@ -57,14 +63,14 @@ class AdminEndpoint {
   }
 
  private:
-  base::Result<void> open(const config::Endpoint& endpoint, bool reuse_port);
+  base::Result<void> open(const config::Endpoint& endpoint, const Secrets& secrets,
+                          bool reuse_port);
   void add_routes();
   void retire();
 
   const ControlContext& control_;
   Handlers handlers_;
   std::optional<config::Endpoint> endpoint_;  // Set exactly when server_ is.
-  std::string prepared_token_;
   std::unique_ptr<admin::AdminServer> server_;
   std::vector<std::unique_ptr<admin::AdminServer>> retired_;
   std::uint64_t rejected_earlier_ = 0;

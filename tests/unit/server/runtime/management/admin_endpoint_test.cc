@@ -51,9 +51,10 @@ TEST_F(AdminPort, StaysWhereItIsIfTheNewAddressCannotBeBound) {
 
 TEST_F(AdminPort, TakesANewTokenOnlyAtTheCommit) {
   ASSERT_TRUE(endpoint_.prepare(at("a", "old")));
-  ASSERT_TRUE(endpoint_.prepare(at("a", "new")));
+  const auto prepared = endpoint_.prepare(at("a", "new"));
+  ASSERT_TRUE(prepared);
   EXPECT_EQ(endpoint_.token(), "old");
-  endpoint_.commit();
+  endpoint_.commit(*prepared);
   EXPECT_EQ(endpoint_.token(), "new");
 }
 
