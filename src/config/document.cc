@@ -172,7 +172,7 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W19 | `redis_db` beside `redis_auth`, where twemproxy ignores it |
 | W21 | quorum in a datacenter with one rack |
 | W22 | hash with which Dynomite's C nodes place keys differently |
-| W23 | unchecked peer certificates, or invalid tracing settings of a ring node |
+| W23 | peer port without TLS beside users or during `peer_tls_stage`, or invalid tracing settings of a ring node |
 | W24 | setting of a ring node that others make ineffective |
 | W25 | `ordering_datacenter: local` with a datacenter named `local` |
 | W26 | the store's own clients can select `version_db` |

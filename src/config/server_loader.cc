@@ -30,6 +30,48 @@ void complain(Loaded& loaded, const RingNodeFile& file, Severity severity, std::
   loaded.problems.push_back(std::move(problem));
 }
 
+/// Checks who may connect to the peer port, which serves all keys and asks for no password.
+void check_peer_port(const RingNodeFile& file, Loaded& loaded) {
+  const NodeConfig& node = file.node;
+  const auto need_authority = [&](const ring::PeerTls& tls, std::string_view key,
+                                  std::string_view hint) {
+    if (!tls.cert.empty() && tls.ca.empty()) {
+      complain(loaded, file, Severity::Error, key,
+               "without a CA, any host could connect as a node, and read and write all keys", hint);
+    }
+  };
+  need_authority(node.peer_tls, "peer_tls_cert",
+                 "name the CA of the nodes' certificates in peer_tls_ca");
+  for (const auto& [datacenter, tls] : node.peer_tls_profiles) {
+    need_authority(tls, "peer_tls_profiles", fmt::format("give the profile '{}' a ca", datacenter));
+  }
+  if (node.peer_tls_stage != ring::PeerTlsStage::Require) {
+    if (node.peer_tls.cert.empty() && node.peer_tls_profiles.empty()) {
+      complain(loaded, file, Severity::Error, "peer_tls_stage",
+               "'peer_tls_stage' needs peer_tls_cert, peer_tls_key and peer_tls_ca");
+    } else {
+      complain(loaded, file, Severity::Warning, "peer_tls_stage",
+               "the peer port still serves hosts without a certificate",
+               "take all nodes to the next stage; kvferry-deploy does that by itself");
+    }
+    return;
+  }
+  // This cannot be an error: only a running node can get TLS without an outage.
+  const std::string& host = node.peer_listen.host;
+  const bool is_local =
+      host.empty() || host.starts_with("127.") || host == "::1" || host == "localhost";
+  const bool has_logins = loaded.model && (!loaded.model->process.users.empty() ||
+                                           !loaded.model->process.acl_file.empty());
+  if (has_logins && !is_local && !node.requires_peer_certificates() &&
+      !node.refuses_plain_frames()) {
+    complain(loaded, file, Severity::Warning, "dyn_listen",
+             "clients must log in, but any host that reaches the peer port can read and write all "
+             "keys there",
+             "add TLS between the nodes with 'kvferry ring init --update DIR --tls' and "
+             "kvferry-deploy, or with peer_tls_stage");
+  }
+}
+
 /// Checks the settings of a node that matter only when it runs as a server. A problem that affects
 /// where data is stored, or who receives it, is an error.
 void check_served(const RingNodeFile& file, Loaded& loaded) {
@@ -45,11 +87,7 @@ void check_served(const RingNodeFile& file, Loaded& loaded) {
     refuse("observability", "'observability' is given both here and under 'kvferry'",
            "remove one of the two");
   }
-  if (!node.peer_tls.cert.empty() && node.peer_tls.ca.empty()) {
-    complain(loaded, file, Severity::Warning, "peer_tls_cert",
-             "the certificates of other nodes are not checked, so any host may connect as a peer",
-             "name their CA in peer_tls_ca");
-  }
+  check_peer_port(file, loaded);
   for (const auto& [key, place] : file.key_places) {
     if (key != "hint_dir" && key != "durable" && key != "noxu_path" && key != "managed") {
       continue;

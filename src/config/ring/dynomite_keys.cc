@@ -54,6 +54,8 @@ constexpr std::array<std::string_view, 1> kLaterMembershipWords = {"swim"};
 constexpr std::array<std::string_view, 2> kReadFailoverWords = {"local_dc", "off"};
 constexpr std::array<std::string_view, 2> kGossipCompatWords = {"none", "c"};
 constexpr std::array<std::string_view, 2> kPeerAuthWords = {"none", "strict"};
+// In the order of ring::PeerTlsStage.
+constexpr std::array<std::string_view, 3> kPeerTlsStageWords = {"accept", "connect", "require"};
 constexpr std::array<std::string_view, 1> kNodeDialectWords = {"dynomite"};
 
 NodeConfig& config(NodeDraft& draft) {
@@ -473,13 +475,22 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "peer_tls_ca",
       .type = ValueType::Text,
       .most = kPathBytesMax,
-      .doc = "CA of the peers' certificates."},
+      .doc = "CA of the peers' certificates, which `peer_tls_cert` needs."},
      kNodeField<&NodeConfig::peer_tls, &ring::PeerTls::ca>},
     {{.name = "peer_tls_profiles",
       .type = ValueType::Mapping,
       .hint = "write the name of a datacenter, and below it cert, key and ca",
       .doc = "TLS files by datacenter: `{east: {cert: ..., key: ..., ca: ...}}`."},
      {read_peer_profiles, write_peer_profiles}},
+    {{.name = "peer_tls_stage",
+      .type = ValueType::Enum,
+      .default_text = "require",
+      .doc =
+          "Step by which a running ring gets TLS between nodes. With `accept` the peer port also "
+          "accepts TLS, with `connect` the node connects with it too, and with `require` the "
+          "port accepts nothing else.",
+      .choices = kPeerTlsStageWords},
+     kNodeField<&NodeConfig::peer_tls_stage>},
     {{.name = "mbuf_size",
       .type = ValueType::Int,
       .least = 512,

@@ -364,6 +364,7 @@ TlsFailure TlsFilter::classify_failure() const {
 }
 
 void TlsFilter::fail(TlsFailure failure, int error) {
+  has_plain_peer_ = phase_ == Phase::Handshake && failure.kind == TlsFailureKind::NotTls;
   // A client that disconnects without sending data, as health checks do, is not a failure.
   if (has_input_ || context_->role() == TlsRole::Client ||
       failure.kind == TlsFailureKind::Timeout) {

@@ -85,6 +85,10 @@ class TlsFilter final : public StreamHandler {
   void say_goodbye() noexcept;
   /// Returns the common name in the peer's certificate, if any.
   std::string peer_name() const;
+  /// Returns true if the handshake of `stream` has failed because its peer does not speak TLS.
+  static bool has_plain_peer(const Stream& stream) noexcept {
+    return stream.tls_ != nullptr && stream.tls_->has_plain_peer_;
+  }
 
   // For OpenSSL's input and output.
   // Moves up to `size_max` encrypted input bytes to `to`, and returns their number.
@@ -126,6 +130,7 @@ class TlsFilter final : public StreamHandler {
   bool owes_end_ = false;  // The end of input waits for held_.
   bool is_shut_ = false;   // close_notify was sent.
   bool has_input_ = false;
+  bool has_plain_peer_ = false;
   int named_fd_ = -1;  // The key of the client's name in the loop, or -1.
 };
 

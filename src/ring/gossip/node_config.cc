@@ -75,11 +75,16 @@ std::string NodeConfig::label() const {
   return (peer_listen.is_set() ? peer_address() : listen).to_string();
 }
 
-bool NodeConfig::refuses_plain_frames() const {
+bool NodeConfig::requires_peer_certificates() const {
   const auto own =
       std::ranges::find(peer_tls_profiles, datacenter, &std::pair<std::string, PeerTls>::first);
   const bool has_profile = own != peer_tls_profiles.end() && !own->second.cert.empty();
-  return has_strict_peer_auth && (has_profile ? own->second : peer_tls).ca.empty();
+  return peer_tls_stage == PeerTlsStage::Require &&
+         !(has_profile ? own->second : peer_tls).ca.empty();
+}
+
+bool NodeConfig::refuses_plain_frames() const {
+  return has_strict_peer_auth && !requires_peer_certificates();
 }
 
 bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right) {
@@ -98,11 +103,20 @@ bool is_reloadable(const NodeConfig& running, NodeConfig wanted) {
   if (changes_convergence(running, wanted)) {
     return false;
   }
+  if (wanted.refuses_plain_frames() != running.refuses_plain_frames()) {
+    return false;
+  }
+  if (running.peer_tls.cert.empty() && running.peer_tls_profiles.empty() &&
+      wanted.peer_tls_stage == PeerTlsStage::Accept) {
+    wanted.peer_tls = {};
+    wanted.peer_tls_profiles.clear();
+  }
   const auto reloadable = [](auto& node) {
     return std::tie(node.read_consistency, node.write_consistency, node.bucket_types,
                     node.default_bucket_type, node.store, node.store_pool, node.store_connections,
                     node.preconnect, node.ejects, node.retry_timeout, node.failure_limit,
-                    node.clients_max, node.has_c_nodes, node.convergence, node.managed.config);
+                    node.clients_max, node.has_c_nodes, node.convergence, node.managed.config,
+                    node.peer_tls_stage);
   };
   reloadable(wanted) = reloadable(running);
   return wanted == running;

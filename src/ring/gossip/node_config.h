@@ -55,6 +55,14 @@ struct PeerTls {
   friend bool operator==(const PeerTls&, const PeerTls&) = default;
 };
 
+/// The steps by which a running ring gets TLS between its nodes. Nodes at neighbouring stages reach
+/// each other, so all nodes take one step before any takes the next.
+enum class PeerTlsStage : std::uint8_t {
+  Accept,   // The peer port also accepts TLS, and the node still connects without it.
+  Connect,  // The node makes its new connections with TLS.
+  Require,  // The peer port accepts only TLS.
+};
+
 struct NodeConfig {
   std::string name{};  // The pool's name, which is the top-level key of the file.
 
@@ -138,6 +146,7 @@ struct NodeConfig {
   PeerTls peer_tls{};
   /// The certificate files for connections to each named datacenter, in the configuration's order.
   std::vector<std::pair<std::string, PeerTls>> peer_tls_profiles{};
+  PeerTlsStage peer_tls_stage = PeerTlsStage::Require;
   /// The `mbuf_size` setting, which is the chunk size of encrypted messages.
   std::uint32_t buffer_bytes = 16'384;
 
@@ -159,8 +168,10 @@ struct NodeConfig {
   /// host if the configuration gives none.
   NodeAddress address_for_cluster_clients() const;
 
+  /// Whether the peer port accepts only TLS, with a certificate from the node's CA.
+  bool requires_peer_certificates() const;
   /// Whether this node refuses unencrypted frames from peers. That is the case if strict peer
-  /// authentication is on and no CA is configured, so that only Dynomite's shared key can
+  /// authentication is on and no certificate is required, so that only Dynomite's shared key can
   /// authenticate a peer.
   bool refuses_plain_frames() const;
 
@@ -184,8 +195,9 @@ bool has_same_key_rules(const NodeConfig& left, const NodeConfig& right);
 bool changes_convergence(const NodeConfig& running, const NodeConfig& wanted);
 
 /// Whether a running node can switch to `wanted` without a restart. Only consistency levels, bucket
-/// types, the store and its connection settings, gossip_compat and the client limit may differ, and
-/// changes_convergence() must be false.
+/// types, the store and its connection settings, gossip_compat, the client limit and the stage of
+/// peer TLS may differ, and changes_convergence() must be false. A node without peer TLS may also
+/// get its files, at the first stage.
 bool is_reloadable(const NodeConfig& running, NodeConfig wanted);
 
 RingNode node_of(const Seed& seed);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fmt/format.h>
 #include <iterator>
+#include <set>
 #include <utility>
 
 namespace kvferry::convergence::members {
@@ -56,6 +57,36 @@ std::string lone_decision_text(bool has_majority) {
           : "check that the members reach each other, and follow their `kvferry ring status`");
 }
 
+/// Describes a node whose links to all others have the state `fault`.
+std::string_view own_tls_text(LinkState fault) {
+  if (fault == LinkState::LacksTls) {
+    return "uses peer TLS, but the nodes that it reaches run without it; give them TLS too with "
+           "`kvferry ring init --update DIR --tls` and kvferry-deploy, or remove its peer_tls "
+           "settings";
+  }
+  if (fault == LinkState::RequiresTls) {
+    return "connects without TLS, which the nodes that it reaches require; give it their peer_tls "
+           "settings and a certificate of their CA";
+  }
+  return "fails the TLS handshake with all nodes that it reaches, so its own certificate has "
+         "probably expired, or has another CA; see its log, and renew that certificate";
+}
+
+/// Describes a peer whose link has the state `fault`.
+std::string_view peer_tls_text(LinkState fault) {
+  if (fault == LinkState::LacksTls) {
+    return "runs without the peer TLS that this node uses; give it the same peer_tls settings and "
+           "a certificate of the same CA";
+  }
+  if (fault == LinkState::RequiresTls) {
+    return "requires peer TLS, but this node connects without it; give all nodes TLS with `kvferry "
+           "ring init --update DIR --tls` and kvferry-deploy, or remove that node's peer_tls "
+           "settings";
+  }
+  return "fails the TLS handshake with this node; see both logs, and renew the certificate that "
+         "has expired or has another CA";
+}
+
 /// Returns the name of `entry`, or else the name with which the node has answered. Either argument
 /// may be null.
 std::string name_in_notice(const RosterEntry* entry, const Hello* answer) {
@@ -81,15 +112,19 @@ std::string Notices::advise_outsider() const {
       name_of(member->entry));
 }
 
-bool Notices::fails_all_handshakes() const {
-  std::size_t failures = 0;
+std::optional<LinkState> Notices::find_own_tls_fault() const {
+  std::set<LinkState> faults;
+  std::optional<LinkState> repeated;
   for (const auto& [link, contact] : contacts_.all()) {
     if (contact.is_answered()) {
-      return false;
+      return std::nullopt;
     }
-    failures += link == contact.node && contact.link() == LinkState::TlsFailed ? 1U : 0U;
+    if (link == contact.node && is_tls_fault(contact.link()) &&
+        !faults.insert(contact.link()).second) {
+      repeated = contact.link();
+    }
   }
-  return failures > 1;
+  return repeated;
 }
 
 std::optional<Notice> Notices::about_self() const {
@@ -100,10 +135,8 @@ std::optional<Notice> Notices::about_self() const {
   if (traces_.is_outvoted() && context_.role == Role::Foreign) {
     return own(Kind::ForeignStore, traces_.describe_dispute(true));
   }
-  if (fails_all_handshakes()) {
-    return own(Kind::Tls,
-               "fails the TLS handshake with all nodes that it reaches, so its own certificate has "
-               "probably expired, or has another CA; see its log, and renew that certificate");
+  if (const std::optional<LinkState> fault = find_own_tls_fault()) {
+    return own(Kind::Tls, own_tls_text(*fault));
   }
   switch (context_.role) {
     case Role::Foreign:
@@ -138,10 +171,8 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
         discovered != context_.discovered.end() ? &discovered->second.entry : known;
     return notice_of(kind, name_in_notice(entry, answer), contact.address, text);
   };
-  if (contact.link() == LinkState::TlsFailed) {
-    return there(Kind::Tls,
-                 "fails the TLS handshake with this node; see both logs, and renew the certificate "
-                 "that has expired or has another CA");
+  if (is_tls_fault(contact.link())) {
+    return there(Kind::Tls, peer_tls_text(contact.link()));
   }
   if (contact.is_answered() && contact.is_earlier_release()) {
     return context_.ring_id() == 0
@@ -288,7 +319,7 @@ std::vector<Notice> Notices::all() const {
   }
   // A node that is shut out of the ring reports only itself, because from its point of view the
   // real members look like the wrong hosts.
-  if (context_.is_excluded() || fails_all_handshakes()) {
+  if (context_.is_excluded() || find_own_tls_fault()) {
     return notices;
   }
   for (const auto& [link, contact] : contacts_.all()) {

@@ -37,8 +37,8 @@ class Notices {
   const ListedMember* find_stale_seed() const;
 
  private:
-  /// Whether several nodes fail the TLS handshake with this node, and no node has answered it.
-  bool fails_all_handshakes() const;
+  /// Returns the fault of TLS that this node has with several nodes, if no node has answered it.
+  std::optional<LinkState> find_own_tls_fault() const;
   std::optional<Notice> about_self() const;
   std::optional<Notice> about(const Contact& contact) const;
   std::string advise_outsider() const;

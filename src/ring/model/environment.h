@@ -77,13 +77,19 @@ constexpr Channel channel_of(MessageType type) noexcept {
 }
 
 enum class LinkState : std::uint8_t {
-  Untried,    // The first attempt to connect to the peer has not ended yet.
-  Refused,    // Connections are refused: the node does not run, or a firewall rejects them.
-  TlsFailed,  // The peer runs, but the TLS handshake fails.
+  Untried,      // The first attempt to connect to the peer has not ended yet.
+  Refused,      // Connections are refused: the node does not run, or a firewall rejects them.
+  TlsFailed,    // The peer runs, but the TLS handshake fails.
+  LacksTls,     // The peer runs without the TLS that this node uses.
+  RequiresTls,  // The peer requires TLS, and this node connects without it.
   Down,       // At least one of the three connections to the peer (see Channel) is not established.
   Incapable,  // The peer answers, but runs without `convergence: on`.
   Up,
 };
+
+constexpr bool is_tls_fault(LinkState state) noexcept {
+  return state >= LinkState::TlsFailed && state <= LinkState::RequiresTls;
+}
 
 /// Sends messages to other nodes. The object that owns a Network must report every change of a
 /// peer's LinkState to Engine::on_link().

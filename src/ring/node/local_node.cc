@@ -231,8 +231,7 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
                                   .ring_key = plan->ring_key,
                                   .buffer_bytes = plan->config.buffer_bytes,
                                   .refuses_plain_frames = plan->config.refuses_plain_frames(),
-                                  .has_messages = convergence_ != nullptr},
-               plan->tls.listener) {
+                                  .has_messages = convergence_ != nullptr}) {
   if (plan->convergence != nullptr) {
     store_.guard_scripts(context.calls, plan->convergence->scripts(), plan->config.ring.hash_tag);
   }
@@ -273,7 +272,7 @@ void LocalNode::follow(std::shared_ptr<const NodePlan> plan) {
     return;
   }
   store_.set_state(plan->is_member() ? plan->state : NodeState::Joining);
-  service_.set_tls(plan->tls.listener);
+  service_.set_tls({.context = plan->tls.listener, .is_optional = plan->tls.is_optional});
   if (convergence_ != nullptr) {
     convergence_->set_buckets({plan->config.bucket_types, plan->config.default_bucket_type});
     if (!holds_all_keys(*plan)) {

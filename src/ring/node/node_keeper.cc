@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/net/listen_address.h"
 #include "core/protocol/dnode/session_key.h"
 #include "ring/node/peer_tls.h"
@@ -169,11 +170,29 @@ void NodeKeeper::set_membership(bool knows_members, bool has_lost_token,
   context_.publish();
 }
 
+base::Result<void> NodeKeeper::prepare_reload(const NodeConfig& wanted) {
+  auto tls = open_peer_tls(wanted, context_.tls_monitor);
+  if (!tls) {
+    return std::move(tls).error();
+  }
+  prepared_tls_ = std::move(tls).value();
+  return {};
+}
+
 void NodeKeeper::reconfigure(const NodeConfig& wanted) {
-  if (wanted == config()) {
-    return;
+  KVF_CHECK(prepared_tls_.listener != nullptr || !wanted.requires_peer_certificates());
+  // The searches for a name's working address, and the gossip with nodes outside the ring, would
+  // keep connecting with the old certificates.
+  for (const std::unique_ptr<Name>& name : names_) {
+    name->search.reset();
+  }
+  if (gossip_state_ != nullptr) {
+    for (auto& [host, outsider] : gossip_state_->outsiders) {
+      outsider.link.reset();
+    }
   }
   auto plan = std::make_shared<NodePlan>(*plan_);
+  plan->tls = std::exchange(prepared_tls_, {});
   if (wanted.read_consistency != config().read_consistency) {
     plan->levels.read = wanted.read_consistency;
   }
@@ -197,23 +216,6 @@ void NodeKeeper::set_tuning(PeerTuning tuning) {
   plan->tuning = std::move(tuning);
   plan_ = std::move(plan);
   context_.publish();
-}
-
-base::Result<void> NodeKeeper::reload_certificates() {
-  auto tls = open_peer_tls(config(), context_.tls_monitor);
-  if (!tls) {
-    return std::move(tls).error();
-  }
-  for (const std::unique_ptr<Name>& name : names_) {
-    // Cancel the search for a working address of this host name, because its test connections would
-    // keep using the old certificates.
-    name->search.reset();
-  }
-  auto plan = std::make_shared<NodePlan>(*plan_);
-  plan->tls = std::move(tls).value();
-  plan_ = std::move(plan);
-  context_.publish();
-  return {};
 }
 
 bool NodeKeeper::hold_down(std::string_view host, bool is_down) {

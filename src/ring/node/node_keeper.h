@@ -99,8 +99,10 @@ class NodeKeeper {
 
   // The following functions carry out operators' commands.
 
-  /// Applies a reloaded configuration, which must satisfy is_reloadable(). A consistency level that
-  /// an operator has set at run time stays, unless the reload changes that level in the file.
+  /// Reads the TLS certificates of a reloaded configuration, which must satisfy is_reloadable().
+  base::Result<void> prepare_reload(const NodeConfig& wanted);
+  /// Applies that configuration, and its certificates to future peer connections. A consistency
+  /// level that an operator has set at run time stays, unless the reload changes it in the file.
   void reconfigure(const NodeConfig& wanted);
   /// Sets the node's state, such as NORMAL or STANDBY (membership_states.h). With gossip, setting
   /// NORMAL also reclaims the tokens that this node has lost to another node.
@@ -109,9 +111,6 @@ class NodeKeeper {
   void set_levels(const Levels& levels);
   /// Replaces the operator's timeout factor and reconnect requests for the connections to peers.
   void set_tuning(PeerTuning tuning);
-  /// Reloads the TLS certificates for future peer connections. After an error, the old certificates
-  /// stay in use.
-  base::Result<void> reload_certificates();
   /// Stops or resumes requests to the nodes at `host`, which may be "all". Returns false if there
   /// is no such node.
   bool hold_down(std::string_view host, bool is_down);
@@ -222,6 +221,7 @@ class NodeKeeper {
 
   Context context_;
   std::shared_ptr<const NodePlan> plan_;
+  PeerTlsContexts prepared_tls_;
   std::vector<Place> discovered_;
   /// The replication engine's list of members. While null, the discovered nodes form the ring.
   std::shared_ptr<const convergence::Directory> directory_;

@@ -64,6 +64,7 @@ struct RingPart {
 /// The TLS contexts for peer connections. A null context means no TLS.
 struct PeerTlsContexts {
   net::TlsContextPtr listener{};  // The context for incoming connections.
+  bool is_optional = false;       // The listener also accepts connections without TLS.
   /// The contexts for outgoing connections, by the name of the peer's datacenter.
   std::map<std::string, net::TlsContextPtr> profiles{};
   /// The context for outgoing connections to a datacenter that is not in `profiles`.

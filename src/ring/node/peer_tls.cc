@@ -17,17 +17,20 @@ struct PeerTlsOpener {
     if (files.cert.empty() || error) {
       return nullptr;
     }
+    if (files.ca.empty()) {
+      error.emplace(base::ErrorCode::InvalidInput, "TLS between nodes needs their CA");
+      return nullptr;
+    }
     // Nodes that run the rewrite of Netflix Dynomite choose their TLS server certificate by this
     // SNI name.
     const std::string name = datacenter.empty() ? "" : "dc-" + datacenter + ".dynomite.local";
-    const net::TlsOptions options{
-        .role = role,
-        .cert = files.cert,
-        .key = files.key,
-        .ca = files.ca,
-        .sni = name,
-        .verify = files.ca.empty() ? net::TlsVerify::None : net::TlsVerify::Require,
-        .min_version = net::TlsVersion::V13};
+    const net::TlsOptions options{.role = role,
+                                  .cert = files.cert,
+                                  .key = files.key,
+                                  .ca = files.ca,
+                                  .sni = name,
+                                  .verify = net::TlsVerify::Require,
+                                  .min_version = net::TlsVersion::V13};
     const std::string label = datacenter.empty() ? "peers" : "peers in " + datacenter;
     auto opened = net::TlsContext::open(options, label, monitor);
     if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
@@ -62,6 +65,11 @@ base::Result<PeerTlsContexts> open_peer_tls(const NodeConfig& config, net::TlsMo
   }
   if (opener.error) {
     return *opener.error;
+  }
+  made.is_optional = config.peer_tls_stage != PeerTlsStage::Require;
+  if (config.peer_tls_stage == PeerTlsStage::Accept) {
+    made.others = nullptr;
+    made.profiles.clear();
   }
   return made;
 }

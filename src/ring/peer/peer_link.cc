@@ -9,6 +9,7 @@
 #include "core/base/result.h"
 #include "core/call/target.h"
 #include "core/call/tracer.h"
+#include "core/net/tls_filter.h"
 
 namespace kvferry::ring {
 
@@ -84,6 +85,8 @@ void PeerLink::retry_soon() {
 void PeerLink::connect() {
   attempted_at_ = loop_.now();
   last_error_ = 0;
+  tls_fault_ = PeerTlsFault::None;
+  has_input_ = false;
   phase_ = Phase::Connecting;
   const PeerWire::Options wire_options{.role = PeerWire::Role::Dials,
                                        .ring_key = options_.ring_key.get(),
@@ -264,6 +267,12 @@ bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {
 }
 
 void PeerLink::on_data(std::string_view bytes) {
+  if (!std::exchange(has_input_, true) && bytes.starts_with(kTlsRequiredAlert.front()))
+      [[unlikely]] {
+    tls_fault_ = PeerTlsFault::PeerRequiresIt;
+    lose("the peer requires TLS");
+    return;
+  }
   silent_since_.reset();
   set_timeouts_in_row(0);
   is_delivering_ = true;
@@ -377,6 +386,10 @@ void PeerLink::on_end() {
 void PeerLink::on_closed(int error) {
   if (phase_ == Phase::Up || phase_ == Phase::Connecting) {
     last_error_ = error;
+    if (error == EPROTO) {
+      tls_fault_ = net::TlsFilter::has_plain_peer(*stream_) ? PeerTlsFault::PeerLacksIt
+                                                            : PeerTlsFault::Handshake;
+    }
     lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text(),
          error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT);
   }

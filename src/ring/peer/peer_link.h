@@ -88,6 +88,14 @@ struct PeerLinkOptions {
 /// its reply, or an earlier reply on the same link, is still arriving.
 inline constexpr base::Millis kReplyExtensionMax{30'000};
 
+/// Why TLS has ended a connection.
+enum class PeerTlsFault : std::uint8_t {
+  None,
+  Handshake,  // One side has rejected the other's handshake.
+  PeerLacksIt,
+  PeerRequiresIt,
+};
+
 class PeerLink;
 
 class PeerLinkHost {
@@ -148,8 +156,8 @@ class PeerLink final : public net::StreamHandler {
   bool is_up() const noexcept { return phase_ == Phase::Up; }
   /// Whether the last connection attempt was refused by the peer's machine.
   bool is_refused() const noexcept { return last_error_ == ECONNREFUSED; }
-  /// Whether the last connection ended because one side rejected the other's TLS handshake.
-  bool has_tls_failed() const noexcept { return last_error_ == EPROTO; }
+  /// Returns why the last connection ended, if TLS was the cause.
+  PeerTlsFault tls_fault() const noexcept { return tls_fault_; }
   bool is_ejected() const noexcept {
     return options_.failure_limit != 0 && timeouts_in_row_ >= options_.failure_limit;
   }
@@ -230,6 +238,8 @@ class PeerLink final : public net::StreamHandler {
   std::uint32_t timeouts_in_row_ = 0;
   Phase phase_ = Phase::Rests;
   int last_error_ = 0;
+  PeerTlsFault tls_fault_ = PeerTlsFault::None;
+  bool has_input_ = false;  // Of the current connection.
   bool is_delivering_ = false;
   bool is_cut_ = false;  // The connection was closed during deliver().
 };

@@ -54,24 +54,20 @@ static_assert(is_for_stores(Routing::Keyless) && !is_for_stores(Routing::Local) 
 }  // namespace
 
 PeerService::PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls,
-                         PeerStats& stats, const PeerTargets& targets, PeerSessionOptions options,
-                         net::TlsContextPtr tls)
+                         PeerStats& stats, const PeerTargets& targets, PeerSessionOptions options)
     : host_(host),
       loop_(loop),
       calls_(calls),
       stats_(stats),
       targets_(targets),
-      options_(std::move(options)),
-      tls_(std::move(tls)) {}
+      options_(std::move(options)) {}
 
 PeerService::~PeerService() {
   KVF_CHECK(slots_.empty());
 }
 
 void PeerService::adopt(base::Fd fd, std::string_view input) {
-  // An adopted connection has no TLS. Close it if a configuration reload has turned TLS on since it
-  // was accepted.
-  if (is_closing_ || tls_ != nullptr) {
+  if (is_closing_) {
     return;
   }
   const std::size_t before = slots_.size();
@@ -103,13 +99,17 @@ void PeerService::shut() {
   }
 }
 
+void PeerService::set_tls(const PeerPortTls& tls) {
+  if (!std::exchange(options_.tls, tls).is_required() && tls.is_required()) {
+    for (const SessionSlot& slot : slots_) {
+      slot.session->shut_unless_tls();
+    }
+  }
+}
+
 void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   if (slots_.size() >= kPeerSessionsMax) {
     host_.on_peer_left(peer, "too many peer connections");
-    return;
-  }
-  if (tls_ != nullptr && !stream->start_tls(tls_)) {
-    host_.on_peer_left(peer, "cannot start TLS");
     return;
   }
   SessionSlot slot{.session = nullptr, .peer = peer};

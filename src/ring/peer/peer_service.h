@@ -69,10 +69,9 @@ struct PeerTargets {
 
 class PeerService final : public PeerSessionHost, public net::AcceptHandler {
  public:
-  /// `tls` may be null, which disables TLS.
   /// `loop`, `calls` and `stats` must outlive the service.
   PeerService(PeerServiceHost& host, net::Loop& loop, call::CallPool& calls, PeerStats& stats,
-              const PeerTargets& targets, PeerSessionOptions options, net::TlsContextPtr tls);
+              const PeerTargets& targets, PeerSessionOptions options);
   /// All sessions must have ended before the service is destroyed.
   ~PeerService();
 
@@ -86,8 +85,9 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   void drain_plain();
   /// Closes all connections now. Each session ends once its calls are answered.
   void shut();
-  /// Sets the TLS context for connections that are accepted later.
-  void set_tls(const net::TlsContextPtr& tls) { tls_ = tls; }
+  /// Applies to connections that are accepted later. When TLS becomes required, the connections
+  /// without it are closed too, and their peers connect again.
+  void set_tls(const PeerPortTls& tls);
   std::size_t session_count() const noexcept { return slots_.size(); }
 
   // These overrides implement net::AcceptHandler.
@@ -125,7 +125,6 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   PeerStats& stats_;
   PeerTargets targets_;
   PeerSessionOptions options_;
-  net::TlsContextPtr tls_;
   std::vector<SessionSlot> slots_;
   call::ClientId next_client_id_ = call::reserve_client_ids();
   bool is_closing_ = false;

@@ -6,6 +6,7 @@
 #include "core/base/result.h"
 #include "core/call/tracer.h"
 #include "core/net/socket.h"
+#include "core/net/tls_filter.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/dynomite/failure.h"
 
@@ -15,6 +16,7 @@ namespace {
 
 constexpr std::string_view kUnreadable = "kvferry: a peer sent a malformed request";
 constexpr base::Millis kMoveCheckInterval{1};
+constexpr std::string_view kNoTlsAnswer = "kvferry: this peer port has no TLS\r\n";
 
 }  // namespace
 
@@ -28,6 +30,7 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
       stats_(stats),
       stream_(std::move(stream)),
       ring_key_(options.ring_key),
+      opening_tls_(options.tls),
       is_redis_(options.is_redis),
       client_id_(client_id),
       wire_({.role = PeerWire::Role::Accepts,
@@ -44,6 +47,10 @@ PeerSession::PeerSession(PeerSessionHost& host, net::Loop& loop, call::CallPool&
   // Keepalive detects a peer that closed the connection during a network partition.
   net::set_keepalive(stream_->fd());
   stats_.sessions.add(1);
+  if (options.tls.is_required()) {
+    loop_.timers().arm(opening_timer_,
+                       loop_.now() + options.tls.context->options().handshake_timeout);
+  }
 }
 
 PeerSession::~PeerSession() {
@@ -59,6 +66,12 @@ void PeerSession::drain() {
   }
 }
 
+void PeerSession::shut_unless_tls() {
+  if (phase_ < Phase::Dead && !stream_->is_tls()) {
+    shut({});
+  }
+}
+
 void PeerSession::shut(std::string_view reason) {
   if (phase_ < Phase::Dead) {
     if (reason_.empty()) {
@@ -68,14 +81,38 @@ void PeerSession::shut(std::string_view reason) {
     stream_.reset();
     go_on_task_.cancel();
     closing_timer_.cancel();
+    opening_timer_.cancel();
     move_timer_.cancel();
     resume_paused();
     settle();
   }
 }
 
+/// Returns true if `first_input` is to be read as frames without TLS.
+bool PeerSession::open(std::string_view first_input) {
+  const PeerPortTls tls = *std::exchange(opening_tls_, std::nullopt);
+  opening_timer_.cancel();
+  if (!net::begins_tls(first_input)) {
+    if (!tls.is_required()) {
+      return true;
+    }
+    stream_->write(kTlsRequiredAlert);
+    end("the peer connects without TLS, which this node requires");
+  } else if (tls.context == nullptr) {
+    stream_->write(kNoTlsAnswer);
+    end("the peer connects with TLS, but this node has no peer_tls_cert");
+  } else if (!net::TlsFilter::take_over(*stream_, tls.context, first_input)) {
+    shut("cannot start TLS");
+  }
+  return false;
+}
+
+void PeerSession::on_opening_late() {
+  shut("the peer did not begin a TLS handshake in time");
+}
+
 void PeerSession::on_data(std::string_view bytes) {
-  if (phase_ != Phase::Open) {
+  if (phase_ != Phase::Open || (opening_tls_ && !open(bytes))) {
     return;
   }
   is_consuming_ = true;

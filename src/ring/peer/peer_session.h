@@ -11,6 +11,10 @@
 // worker. The peer must wait for the reply to that request before it sends more. The session stays
 // in the phase Moving until the socket has no I/O in progress. TLS connections are never moved.
 //
+// The first input shows whether the peer uses TLS. If the port does not admit that kind of
+// connection, the session answers in the other form, from which the peer's PeerLink learns the
+// cause.
+//
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
 //
@@ -23,6 +27,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -36,6 +41,7 @@
 #include "core/net/loop.h"
 #include "core/net/stream.h"
 #include "core/net/timer.h"
+#include "core/net/tls_context.h"
 #include "ring/peer/message_meter.h"
 #include "ring/peer/peer_stats.h"
 #include "ring/peer/peer_wire.h"
@@ -90,6 +96,14 @@ class PeerSessionHost {
   ~PeerSessionHost() = default;
 };
 
+/// The kinds of connections that the peer port admits.
+struct PeerPortTls {
+  net::TlsContextPtr context{};  // If null, the port has no TLS.
+  bool is_optional = false;
+
+  bool is_required() const noexcept { return context != nullptr && !is_optional; }
+};
+
 struct PeerSessionOptions {
   bool is_redis = true;  // False if the ring's stores speak memcached's text protocol.
   /// The key for Dynomite's own encryption. If it is null, an encrypted frame ends the connection.
@@ -99,6 +113,7 @@ struct PeerSessionOptions {
   bool refuses_plain_frames = false;  // If set, an unencrypted frame ends the connection.
   /// The node has `convergence: on`, so the session accepts kvferry's own replication messages.
   bool has_messages = false;
+  PeerPortTls tls{};
 };
 
 class PeerSession final : public net::StreamHandler, public call::ReplySink {
@@ -115,6 +130,8 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   void drain();
   /// Whether the peer has sent a replication message (`convergence: on`) on this connection.
   bool carries_messages() const noexcept { return carries_messages_; }
+  /// Closes the connection now, unless it uses TLS.
+  void shut_unless_tls();
   /// Closes the connection now. The session ends once its calls are answered.
   void shut(std::string_view reason);
 
@@ -153,6 +170,8 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
     PeerSession& session_;
   };
 
+  bool open(std::string_view first_input);
+  void on_opening_late();
   std::size_t consume(std::string_view bytes);
   bool must_wait() const;
   void take(std::string_view message);
@@ -175,6 +194,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   PeerStats& stats_;
   net::StreamPtr stream_;
   std::shared_ptr<const dnode::RingKey> ring_key_;
+  std::optional<PeerPortTls> opening_tls_;  // It is set until the first input arrives.
   bool is_redis_;
   call::ClientId client_id_;
   RedisRequestMeter redis_meter_;
@@ -194,6 +214,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   net::Task go_on_task_;
   net::Task over_task_;
   net::Timer closing_timer_;
+  net::Timer opening_timer_{net::Timer::Callback::to<&PeerSession::on_opening_late>(this)};
   net::Timer move_timer_{net::Timer::Callback::to<&PeerSession::move_when_at_rest>(this)};
   /// The part of wire_.resync_count() that has already been added to stats_.
   std::uint64_t resyncs_ = 0;

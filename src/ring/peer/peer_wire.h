@@ -22,6 +22,10 @@
 
 namespace kvferry::ring {
 
+/// A port that requires TLS answers a connection without it with this record, TLS's fatal alert
+/// `unexpected_message`. No frame begins with its first byte.
+inline constexpr std::string_view kTlsRequiredAlert{"\x15\x03\x03\x00\x02\x02\x0a", 7};
+
 /// The size limit on one request or reply between nodes. It equals the limit on one argument of a
 /// client's request.
 inline constexpr std::uint64_t kPeerMessageBytesMax = std::uint64_t{512} << 20;

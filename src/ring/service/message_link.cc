@@ -6,6 +6,23 @@
 #include "ring/service/hello.h"
 
 namespace kvferry::convergence {
+namespace {
+
+LinkState state_after_loss(const ring::PeerLink& link) {
+  switch (link.tls_fault()) {
+    case ring::PeerTlsFault::Handshake:
+      return LinkState::TlsFailed;
+    case ring::PeerTlsFault::PeerLacksIt:
+      return LinkState::LacksTls;
+    case ring::PeerTlsFault::PeerRequiresIt:
+      return LinkState::RequiresTls;
+    case ring::PeerTlsFault::None:
+      break;
+  }
+  return link.is_refused() ? LinkState::Refused : LinkState::Down;
+}
+
+}  // namespace
 
 MessageLink::MessageLink(net::Loop& loop, call::CallPool& calls, ring::PeerStats& stats,
                          ring::PeerLinkOptions options, std::function<void()> on_change)
@@ -33,8 +50,7 @@ void MessageLink::set_state(LinkState state) {
 
 void MessageLink::on_peer_lost(ring::PeerLink& /*link*/, std::string_view /*reason*/) {
   hello_timer_.cancel();
-  const LinkState running = link_.has_tls_failed() ? LinkState::TlsFailed : LinkState::Down;
-  set_state(link_.is_refused() ? LinkState::Refused : running);
+  set_state(state_after_loss(link_));
 }
 
 void MessageLink::greet() {

@@ -43,11 +43,11 @@ base::Result<void> RingService::check_reloadable(
   }
   if (node.has_value() != (node_ != nullptr) ||
       (node && !ring::is_reloadable(node_->config(), *node))) {
-    return base::Error(
-        base::ErrorCode::Unsupported,
-        "a reload can change only a ring node's consistency levels, bucket types, "
-        "gossip_compat, store and managed_config, but another setting of the node differs: restart "
-        "it to change it");
+    return base::Error(base::ErrorCode::Unsupported,
+                       "a reload can change only a ring node's consistency levels, bucket types, "
+                       "gossip_compat, store, managed_config and peer_tls_stage, but another "
+                       "setting of the node differs: restart "
+                       "it to change it");
   }
   return {};
 }
@@ -82,7 +82,7 @@ base::Result<void> RingService::change_store(const std::optional<ring::NodeConfi
 
 base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
   if (node_ != nullptr) {
-    return node_->reload_certificates();
+    return node_->prepare_reload(node);
   }
   auto hub = open_convergence(node);
   if (!hub) {

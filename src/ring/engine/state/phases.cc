@@ -117,7 +117,7 @@ bool Phases::are_all_peers_in(Phase phase) const {
 bool Phases::has_link_in(LinkState link) const {
   return std::ranges::any_of(node_.roster.others(), [&](NodeId id) {
     const LinkState state = peers_.at(id).link;
-    const bool is_down = state == LinkState::Refused || state == LinkState::TlsFailed;
+    const bool is_down = state == LinkState::Refused || is_tls_fault(state);
     return (is_down ? LinkState::Down : state) == link;
   });
 }

@@ -44,6 +44,18 @@ TEST(NodeConfig, TheKeysOfConvergenceAreNotReloadable) {
   EXPECT_FALSE(is_reloadable(running, wanted));
 }
 
+TEST(NodeConfig, AReloadAddsPeerTlsOnlyAtItsFirstStage) {
+  const auto at = [](PeerTlsStage stage) {
+    return NodeConfig{.peer_tls = {.cert = "c", .key = "k", .ca = "a"}, .peer_tls_stage = stage};
+  };
+  EXPECT_TRUE(is_reloadable({}, at(PeerTlsStage::Accept)));
+  EXPECT_TRUE(is_reloadable(at(PeerTlsStage::Accept), at(PeerTlsStage::Connect)));
+  EXPECT_TRUE(is_reloadable(at(PeerTlsStage::Connect), at(PeerTlsStage::Require)));
+  EXPECT_FALSE(is_reloadable({}, at(PeerTlsStage::Connect)));
+  EXPECT_FALSE(is_reloadable({}, at(PeerTlsStage::Require)));
+  EXPECT_FALSE(is_reloadable(at(PeerTlsStage::Require), {}));
+}
+
 TEST(NodeConfig, KeysWithoutEffectDoNotPreventAReload) {
   NodeConfig wanted = with_buckets(false);
   wanted.convergence.hint_dir = "hints";

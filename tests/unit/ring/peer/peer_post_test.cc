@@ -83,9 +83,8 @@ class PeerPostTest : public testing::TestWithParam<Engine>,
                               .has_messages = true};
   Inbox first_inbox_;
   Inbox second_inbox_;
-  PeerService first_{*this, *rig_.loop, calls_, stats_, {.messages = &first_inbox_}, options_, {}};
-  PeerService second_{*this,    *rig_.loop, calls_, stats_, {.messages = &second_inbox_},
-                      options_, {}};
+  PeerService first_{*this, *rig_.loop, calls_, stats_, {.messages = &first_inbox_}, options_};
+  PeerService second_{*this, *rig_.loop, calls_, stats_, {.messages = &second_inbox_}, options_};
   std::unique_ptr<net::Listener> listener_ =
       rig_.loop->listen(LoopRig::loopback(), {}, first_).value();
   std::unique_ptr<PeerLink> link_;

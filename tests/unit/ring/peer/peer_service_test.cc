@@ -113,7 +113,7 @@ class PeerServiceTest : public testing::TestWithParam<Engine>,
   FakeStore store{"store"};
   FakeStore datacenter{"datacenter"};
   PeerService service{*this, *rig.loop, calls, served, {.store = &store, .datacenter = &datacenter},
-                      {},    nullptr};
+                      {}};
   std::unique_ptr<net::Listener> listener;
   std::unique_ptr<PeerNode> node;
   std::vector<std::string> gossip;
