@@ -23,8 +23,8 @@ _kvferry() {
     ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
       options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove --new-authority'
-      options+=' --cluster --order-remote-writes --update --renew'
-      [[ $previous != --store ]] || words='durable managed memory redis memcached'
+      options+=' --open --cluster --order-remote-writes --update --renew'
+      [[ $previous != --store ]] || words='managed durable memory redis memcached'
       ;;
     ring:backup) options='--token-file --force' ;;
     ring:restore) options='--token-file --replace --check' ;;

@@ -18,9 +18,9 @@ _kvferry_ring() {
   (( CURRENT == 2 )) && _describe action actions
   case $words[2] in
     init)
-      _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(durable managed memory redis memcached)' \
+      _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(managed durable memory redis memcached)' \
         '--tls[make certificates]' '--client-tls[use TLS for clients]' \
-        '--passwords[make passwords]' '--home[directory on each host]:directory:' \
+        '--passwords[make passwords]' '--open[leave out passwords and TLS]' '--home[directory on each host]:directory:' \
         '--cluster[also serve Redis Cluster clients]' '--order-remote-writes[order the overwrites of all datacenters]' \
         '--new-authority[with --from: replace the authority]' \
         '--update[change this directory in place]:directory:_files -/' '--renew[with --update: renew the certificates]' \

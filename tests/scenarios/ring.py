@@ -63,7 +63,7 @@ class ScenarioRing(GrowingRing):
         self.all_nodes, self.has_tls, self._server_pids = [], plan.has_tls, {}
         options = ["--home", HOME, *["--cluster"] * any(use.port == "cluster" for use in plan.uses),
                    *["--order-remote-writes"] * any(use.datacenter != "dc1" for use in plan.uses),
-                   *["--tls", "--client-tls", "--passwords"] * plan.has_tls]
+                   *(["--tls", "--client-tls", "--passwords"] if plan.has_tls else ["--open"])]
         super().__init__(folder, plan.io, plan.shape.store, LAYOUTS[plan.shape.layout], options)
         self._tls_context = ssl.create_default_context(cafile=self.ca_file) if self.has_tls else None
         self.timing = Timing(MachineWatch(self._pids), max(plan.fsync_ms, plan.slow_fsync_ms), self.largest_key_bytes)

@@ -96,6 +96,10 @@ class PackagedHosts:
         assert done.returncode == 0, "\n".join([script, done.stdout[-2000:], *(log[-2000:] for log in self.logs())])
         return done.stdout
 
+    def install_package(self, binary):
+        """Later commands run that program as kvferry, on all hosts. The running nodes keep theirs."""
+        self._tools["/usr/local/bin/kvferry"] = binary
+
     def share(self, server: str) -> Path:
         """Returns a path at which the hosts' unprivileged user finds that program of conda-forge, with its libraries."""
         (self.folder / "bin/server").mkdir()

@@ -1,6 +1,7 @@
 """Nodes that run from the files of `kvferry ring init`, on loopback addresses that no other test uses."""
 
 import os
+import re
 from pathlib import Path
 
 import redis
@@ -20,6 +21,12 @@ def init_ring(out: Path, *words: object) -> str:
     done = run("ring", "init", "--out", out, *words)
     assert done.returncode == 0, done.stderr
     return done.stdout
+
+
+def without_cluster_clients(out: Path) -> None:
+    """Gives the files the hash of a ring that release 0.8.0 wrote without `--cluster`."""
+    for file in out.glob("*/kvferry.yml"):
+        file.write_text(re.sub("  cluster_listen: .*\n", "", file.read_text()).replace("hash: cluster_slot", "hash: murmur"))
 
 
 def start_node(file: Path, io: str, log: str = "node.log") -> Process:

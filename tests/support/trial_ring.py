@@ -134,7 +134,8 @@ class TrialRing(FaultyRing):
         """Runs `ring init` for each host, because the hosts of a test differ in their directories and their servers' ports."""
         port = free_port()
         store = "%s:%d" % (self.kind, port) if self.kind in ("redis", "memcached") else self.kind
-        init_ring(node.home.parent, "--store", store, *self.init_options, *(["--home", node.home] if self.network else []),
+        init_ring(node.home.parent, "--store", store, *self.init_options,
+                  *(["--open", "--home", node.home] if self.network else []),
                   *("%s:%s:%s" % (each.peer_host, each.rack, each.datacenter) for each in self.nodes))
         node.token = int(re.search(r"tokens: '(\d+)'", node.file.read_text())[1])
         with node.machine.launching():
@@ -150,7 +151,7 @@ class TrialRing(FaultyRing):
     def speak_memcached(self):
         """Makes a durable ring serve memcached's clients. It must not have started."""
         for node in self.nodes:
-            text = re.sub(r"  (sentinel_listen|primary_listen|allow): .*\n", "", node.file.read_text())
+            text = re.sub(r"  (sentinel_listen|primary_listen|cluster_listen|allow): .*\n", "", node.file.read_text())
             node.file.write_text(text.replace("ring:\n", "ring:\n  data_store: memcache\n", 1))
         self.speaks_memcached = True
 

@@ -195,7 +195,7 @@ class Running:
                 self._start_redis(host, "--maxmemory-policy", "noeviction", "--appendonly", "yes", "--appendfsync", "always")
             elif store == "memcached":
                 self._start_memcached(host)
-        flags = (["--store", store] * (store != "durable") + ["--passwords"] * self.setup.has_password
+        flags = (["--store", store] * (store != "managed") + ["--passwords"] * self.setup.has_password
                  + ["--tls", "--client-tls"] * self.setup.has_tls)
         self._output_of("ring", "init", *flags, *(f"{host}:{rack}:dc1" for host, rack in zip(hosts, "abc")))
         self.password = (self.folder / "ring/app.pw").read_text().strip() if self.setup.has_password else ""

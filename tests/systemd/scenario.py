@@ -166,7 +166,7 @@ def check_the_managed_store():
                  "the ring is healthy")
         pid, = call("pgrep", "--exact", "redis-server|valkey-server").split()
         return pid
-    call("kvferry", "ring", "init", "--store", "managed", "--out", "/run/ring", "10.0.1.2:a:dc1")
+    call("kvferry", "ring", "init", "--open", "--out", "/run/ring", "10.0.1.2:a:dc1")
     for file in Path("/run/ring/10.0.1.2").iterdir():
         text = file.read_text().replace("10.0.1.2", "127.0.0.1").replace("kvferry:\n", f"kvferry:\n  {PATIENCE}\n")
         CONFIG.with_name(file.name).write_text(text.replace("ring:\n", "ring:\n  timeout: 60000\n"))

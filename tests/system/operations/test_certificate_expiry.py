@@ -103,7 +103,7 @@ def test_the_metric_follows_a_reload_although_a_client_keeps_the_old_certificate
 
 def test_ring_init_renews_expired_certificates_without_a_restart(tmp_path: Path, io: str, cleanup: Any) -> None:
     hosts, ring = [trial_host(number) for number in (1, 2)], tmp_path / "ring"
-    init_ring(ring, "--tls", *(f"{host}:{rack}:dc1" for host, rack in zip(hosts, "ab")))
+    init_ring(ring, "--store", "durable", "--tls", *(f"{host}:{rack}:dc1" for host, rack in zip(hosts, "ab")))
     nodes = []
     for host in hosts:
         request = openssl("req", "-new", "-key", ring / host / "node.key", "-subj", "/CN=node")

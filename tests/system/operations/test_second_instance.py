@@ -26,7 +26,7 @@ def edit(file: Path, changes: dict[str, str]) -> None:
 
 def write_ring(folder: Path, port: int, socket: str = "takeover.sock") -> Path:
     """All rings of a host get one takeover socket, as with the paths of the package."""
-    advice = init_ring(folder, f"{HOST}:{port}:a:dc1")
+    advice = init_ring(folder, "--store", "durable", f"{HOST}:{port}:a:dc1")
     assert ("If another ring runs on these hosts" in advice) == (port != 8101)
     file = folder / HOST / "kvferry.yml"
     edit(file, {"kvferry:\n": f"kvferry:\n  takeover_socket: {folder.parent / socket}\n"})

@@ -32,6 +32,6 @@ def test_the_version_lists_the_optional_features():
 
 
 def test_init_names_its_store_and_the_command_that_follows(tmp_path):
-    assert "holds only strings" in init_ring(tmp_path / "one", "10.0.1.2:a:dc1")
+    assert "holds only strings" in init_ring(tmp_path / "one", "--store", "durable", "10.0.1.2:a:dc1")
     output = init_ring(tmp_path / "two", "--from", tmp_path / "one", "10.0.2.2:b:dc1")
     assert "\n  kvferry ring add 10.0.2.2:8101:b:dc1:0\n" in output

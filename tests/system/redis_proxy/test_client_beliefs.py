@@ -84,7 +84,7 @@ def test_any_client_may_clear_a_ring_without_passwords_but_not_administer_it(tmp
     host = namespaces.Namespace()
     cleanup.add(host.close)
     host.ip("address add 10.0.1.2/32 dev lo")
-    init_ring(tmp_path / "ring", "--home", tmp_path / "ring/10.0.1.2", "10.0.1.2:a:dc1")
+    init_ring(tmp_path / "ring", "--store", "durable", "--open", "--home", tmp_path / "ring/10.0.1.2", "10.0.1.2:a:dc1")
     with host.entered():
         cleanup.add(start_node(tmp_path / "ring/10.0.1.2/kvferry.yml", io).kill)
         wait_healthy("127.0.0.1")

@@ -25,8 +25,8 @@ from check_docs import document_block  # noqa: E402
 class Deployment:
     def __init__(self, folder, start_node, cleanup):
         self.folder, self.nodes = folder, []
-        self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 8103, 8104, 9115)}
-        command = document_block(PAGE, "guide-init").splitlines()[0].replace("managed", "redis")
+        self.ports = {documented: free_port() for documented in (6380, 8101, 8102, 8103, 8104, 8105, 9115)}
+        command = document_block(PAGE, "guide-init").splitlines()[0].replace("init", "init --store redis")
         assert run(*command.split()[2:], "--out", folder / "ring").returncode == 0
         # The nodes share one /etc/kvferry here.
         shutil.copytree(folder / "ring/10.0.1.2", folder, dirs_exist_ok=True)

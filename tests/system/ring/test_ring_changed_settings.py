@@ -19,10 +19,10 @@ LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return '%s' e
 class Trial:
     """Three nodes that run from one directory of `ring init`."""
 
-    def __init__(self, folder, io, cleanup, *options):
+    def __init__(self, folder, io, cleanup, *options, store="durable"):
         self.folder, self.io, self.cleanup, self.nodes = folder / "ring", io, cleanup, {}
         self.hosts = [trial_host(number) for number in (11, 12, 13)]
-        init_ring(self.folder, *options, *(f"{host}:{rack}:dc1" for host, rack in zip(self.hosts, "abc")))
+        init_ring(self.folder, "--store", store, *options, *(f"{host}:{rack}:dc1" for host, rack in zip(self.hosts, "abc")))
         for host in self.hosts:
             self.start(host)
         for host in self.hosts:
@@ -102,7 +102,7 @@ def test_a_restore_replaces_a_renamed_library_and_a_backup_has_an_age(tmp_path, 
     def backup_age():
         return json.loads(run("ring", "status", "--wait", 60, "--json", console, seconds=90).stdout)["backup_age_seconds"]
 
-    ring = Trial(tmp_path, io, cleanup, "--store", "managed")
+    ring = Trial(tmp_path, io, cleanup, store="managed")
     client, console = client_of(ring.hosts[0]), ring.hosts[0] + ":22222"
     client.set("order", "paid")
     client.execute_command("FUNCTION", "LOAD", LIBRARY % ("orders", "refund", "old"))
@@ -162,7 +162,7 @@ def test_only_the_node_whose_container_is_nearly_full_warns(tmp_path, io):
 
 
 def test_status_leads_out_of_a_snapshot_from_before_a_replacement(tmp_path, io, cleanup):
-    ring = Trial(tmp_path, io, cleanup, "--store", "managed")
+    ring = Trial(tmp_path, io, cleanup, store="managed")
     first, second, old = ring.hosts
     client_of(first).set("order", "paid")
     wait_for(lambda: ring.status(first).count("(0)") == 2, PATIENCE_SECONDS, "all replicas have the key")

@@ -10,7 +10,7 @@ from support.kvferry import run
 from support.redis import ReplyError
 from support.redis_cluster import slot_of
 from support.ring_shapes import LAYOUTS, STORES
-from support.trial_node import init_ring
+from support.trial_node import init_ring, without_cluster_clients
 from support.trial_ring import numbered
 
 LOW_KEY, HIGH_KEY = "b", "a"  # Their slots are in the first and the second half.
@@ -179,6 +179,7 @@ def test_each_primary_of_uneven_racks_has_a_replica_even_if_too_few_are_left(tmp
 
 def test_mistakes_get_an_error_that_says_what_to_do(tmp_path):
     init_ring(tmp_path / "plain", "127.0.0.1:a:dc1")
+    without_cluster_clients(tmp_path / "plain")
     assert "such as 8105" in init_ring(tmp_path / "cluster", "--cluster", "127.0.0.1:a:dc1")
     for words, advice in [(["--from", tmp_path / "plain"], "kvferry copy"), (["--from", tmp_path / "cluster"], "leave it out"),
                           (["--store", "memcached"], "leave out --cluster"), (["--store", "redis:8105"], "choose another")]:

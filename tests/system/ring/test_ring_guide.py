@@ -8,9 +8,11 @@ import sys
 import pytest
 
 from support import namespaces
+from support.frameworks import JobQueue
 from support.guide_reader import GUIDE, REFERENCE, RUNBOOK, Reader
 from support.kvferry import ROOT, program
 from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
+from support.peer_port import serves_peer
 from support.process import Process
 from support.wire import Wire
 
@@ -59,6 +61,20 @@ def test_the_guide_works_word_for_word(reader):
     assert reader.type("ssh root@10.0.4.2 grep managed /etc/kvferry/kvferry.yml") == "  managed: /var/lib/kvferry/data\n"
 
 
+def test_the_ring_without_options_runs_rq_and_cluster_clients_and_serves_no_other_host(reader, tmp_path):
+    reader.type("kvferry ring init 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    start_and_write(reader)
+    url = "redis://:%s@10.0.1.2:8102/0" % (tmp_path / "ring/app.pw").read_text().strip()
+    with reader.site.hosts[0].entered(), JobQueue("rq", tmp_path, url) as queue:
+        queue.check(url)
+    assert reader.type("redis-cli -c -h 10.0.3.2 -p 8105 set order:2 sent").endswith("OK\n")
+    for port in (8102, 8104, 8105):
+        for command in ("get order:2", "flushall"):
+            assert "NOAUTH" in reader.site.run(f"redis-cli -h 10.0.1.2 -p {port} {command}")
+    with reader.site.hosts[0].entered():
+        assert not serves_peer("10.0.1.2")
+
+
 def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, tmp_path, cleanup):
     for host in reader.site.hosts[1:]:
         home = tmp_path / host.address
@@ -67,7 +83,7 @@ def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, t
             server = Process(["redis-server", home / "redis.conf"], home / "redis.log", cwd=home)
             cleanup.add(server.kill)
             server.wait_listening(6379)
-    reader.type("kvferry ring init --store redis --tls --passwords 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    reader.type("kvferry ring init --store redis 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
     start_and_write(reader)
     assert "NOAUTH" in reader.site.run("redis-cli -h 10.0.1.2 -p 8102 get order:1")
 
@@ -93,8 +109,10 @@ def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reade
             cleanup.add(server.kill)
             server.wait_listening(11211)
     hosts = ["10.0.1.2", "10.0.2.2", "10.0.3.2"]
-    reader.type("kvferry ring init --tls --store memcached 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    reader.type("kvferry ring init --store memcached --open 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
     reader.follow(document_block(GUIDE, "guide-start"))
+    with reader.site.hosts[0].entered():
+        assert not serves_peer(hosts[0], request=b"get k\r\n")
     assert [statuses(host)[0] for host in hosts] == ["000"] * 3, "the port listens only on loopback"
 
     reader.type(document_block(GUIDE, "guide-open-admin"))
@@ -106,7 +124,7 @@ def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reade
 
 
 def test_hosts_can_have_names_do_without_tls_and_upgrade_in_place(reader):
-    reader.type("kvferry ring init --store memory --passwords host1:a:dc1 host2:b:dc1 host3:c:dc1")
+    reader.type("kvferry ring init --store memory --open --passwords host1:a:dc1 host2:b:dc1 host3:c:dc1")
     reader.follow(document_block(GUIDE, "guide-start"))
     reader.follow(document_block(GUIDE, "guide-write"))
     reader.type("ssh root@host1 kvferry upgrade /run/kvferry/takeover.sock && ssh root@host1 kvferry ring status --wait 60")
@@ -119,7 +137,7 @@ def test_a_trial_of_two_datacenters_serves_memcached_clients_on_one_machine(read
     with reader.site.hosts[0].entered():
         for file in tmp_path.glob("ring/*/kvferry.yml"):
             if store == "durable":
-                file.write_text(re.sub("sentinel_listen: .*\n.*", "data_store: memcache", file.read_text()))
+                file.write_text(re.sub("sentinel_listen: .*\n.*\n.*", "data_store: memcache", file.read_text()))
             else:
                 cleanup.add(Process(["memcached", "-u", "nobody", "-t", "1", "-l", file.parent.name], tmp_path / "log").kill)
             cleanup.add(Process([program(), "-c", file], file.with_name("log")).kill)

@@ -6,8 +6,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 
 from support.kvferry import run
+from support.trial_node import without_cluster_clients
 
 HOSTS = ["10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1"]
 TRIAL_HOSTS = ["127.0.0.1:a:dc1", "127.0.0.2:b:dc1", "127.0.0.3:c:dc1"]
@@ -44,6 +46,57 @@ def test_each_store_passes_the_strict_check_without_a_remark(store):
     for host in ("127.0.0.1", "127.0.0.2", "::1"):
         done = run("check", "--strict", f"a ring: #1/{host}/kvferry.yml")
         assert done.returncode == 0 and done.stderr.count("\n") == 1, done.stderr
+
+
+def traits(host: str, folder: str = "ring") -> set:
+    file = yaml.safe_load(Path(folder, host, "kvferry.yml").read_text())
+    return {"peer_tls_ca", "users", "cluster_listen", "managed", "durable", "order_remote_writes"} & {*file["ring"], *file["kvferry"]}
+
+
+@pytest.mark.parametrize("words, expected", [
+    (HOSTS, "peer_tls_ca users cluster_listen managed"),
+    (["--passwords", *HOSTS], "peer_tls_ca users cluster_listen managed"),
+    (["--tls", "--store=durable", *HOSTS], "peer_tls_ca users cluster_listen durable"),
+    (["--cluster", "--order-remote-writes", *HOSTS], "peer_tls_ca users cluster_listen managed order_remote_writes"),
+    (["--open", *HOSTS], "cluster_listen managed"),
+    (["--open", "--passwords", *HOSTS], "users cluster_listen managed"),
+    (["--open", "--store=memcached", *HOSTS], "peer_tls_ca"),
+    (TRIAL_HOSTS, "cluster_listen managed"),
+    (["--store=memcached", *TRIAL_HOSTS], ""),
+])
+def test_a_new_ring_is_protected_unless_it_is_a_trial_or_open(words, expected):
+    assert ("read and write all keys" in init(*words).stderr) == ("--open" in words)
+    assert traits(words[-1].partition(":")[0]) == set(expected.split())
+
+
+@pytest.mark.parametrize("options", [["--store=durable"], ["--store=durable", "--passwords"], ["--store=memory", "--tls"]])
+def test_a_change_gives_an_earlier_ring_none_of_the_defaults(options):
+    init("--open", *options, *HOSTS)
+    without_cluster_clients(Path("ring"))
+    before = contents("ring")
+    assert not init("--update", "ring").stderr and contents("ring") == before
+    init("--update", "ring", "10.0.4.2:d:dc1")
+    init("--from", "ring", "--out", "next", "10.0.5.2:e:dc1")
+    assert contents("next")["10.0.1.2/kvferry.yml"] == before["10.0.1.2/kvferry.yml"]
+    assert traits("10.0.1.2") == traits("10.0.4.2") == traits("10.0.5.2", "next")
+
+
+def test_passwords_are_added_only_together_with_a_choice_about_the_peer_port():
+    init("--open", *HOSTS)
+    before = contents("ring")
+    done = run("ring", "init", "--update", "ring", "--passwords")
+    assert done.returncode == 1 and "add --tls, or --open" in done.stderr and contents("ring") == before
+    init("--from", "ring", "--out", "next", "--passwords", "--open")
+    init("--update", "ring", "--passwords", "--tls")
+    assert traits("10.0.1.2") == traits("10.0.1.2", "next") | {"peer_tls_ca"} >= {"users"}
+
+
+def test_tls_between_the_nodes_takes_the_authority_that_the_clients_trust():
+    init("--open", "--client-tls", *HOSTS)
+    before = contents("ring")
+    init("--update", "ring", "--tls")
+    assert {Path(name).name for name, text in contents("ring").items() if before[name] != text} == {"kvferry.yml"}
+    assert "peer_tls_ca" in traits("10.0.2.2")
 
 
 def test_secrets_are_private_with_any_umask_and_certificates_are_valid():
@@ -98,7 +151,7 @@ def test_each_node_of_a_trial_runs_from_the_directory_that_first_had_it():
     assert "each new node" in init("--from", "ring", "--out", "next", "127.0.0.4:d:dc1").stdout
     assert "edited" not in init("--from", "next", "--out", "last", "127.0.0.5:e:dc1").stderr
     for number, folder in ((1, "ring"), (4, "next"), (5, "last")):
-        assert f"durable: {Path.cwd()}/{folder}/127.0.0.{number}/data" in contents("last")[f"127.0.0.{number}/kvferry.yml"]
+        assert f"managed: {Path.cwd()}/{folder}/127.0.0.{number}/data" in contents("last")[f"127.0.0.{number}/kvferry.yml"]
     assert run("check", "--strict", "next/127.0.0.4/kvferry.yml").returncode == 0
 
 
@@ -118,7 +171,7 @@ def test_a_change_renews_the_seeds_and_certificates_and_keeps_the_rest(options):
     assert "divides the keys" in warning
     old, new = contents("ring"), contents("next")
     assert {Path(name).name for name in old if old[name] != new[name]} == {"seeds", "node.crt", "node.key"}
-    assert new["10.0.0.9/seeds"] == old["10.0.1.2/seeds"] + "10.0.0.9:8101:a:dc1:2147483648\n"
+    assert new["10.0.0.9/seeds"] == old["10.0.1.2/seeds"] + "10.0.0.9:8101:a:dc1:2147483647\n"
 
 
 @pytest.mark.parametrize("options", [["--tls", "--store", "redis:7000", "--home", "/opt/ring"], ["--client-tls"]])
@@ -138,7 +191,7 @@ def test_a_new_authority_keeps_the_options_the_passwords_and_the_tokens(options)
 
 
 def test_a_new_authority_needs_an_earlier_ring_with_tls():
-    init(*HOSTS)
+    init("--open", *HOSTS)
     assert "needs --from" in run("ring", "init", "--tls", "--new-authority", "--out", "next", *HOSTS).stderr
     assert "no authority to replace" in run("ring", "init", "--from", "ring", "--new-authority", "--out", "next").stderr
 
@@ -146,7 +199,7 @@ def test_a_new_authority_needs_an_earlier_ring_with_tls():
 @pytest.mark.parametrize("files, old, new, status, message", [
     ("10.0.2.2/kvferry.yml", "  hint_dir", "  timeout: 900\n  hint_dir", 0, "ring/10.0.2.2/kvferry.yml has been edited"),
     ("10.0.2.2/kvferry.yml", "'0'", "x", 1, "ring/10.0.2.2/kvferry.yml:4"),
-    ("*/kvferry.yml", "murmur", "md5", 1, "another hash"),
+    ("*/kvferry.yml", "cluster_slot", "md5", 1, "another hash"),
     ("10.0.2.2/seeds", "c:dc1:0", "c:dc1:5", 1, "token 5"),
     ("10.0.2.2/seeds", "c:dc1:0", "c", 1, "ring/10.0.2.2/seeds: line 4"),
     ("ca.key", "\nM", "\n", 1, "ca.crt and ca.key must be"),
@@ -154,7 +207,8 @@ def test_a_new_authority_needs_an_earlier_ring_with_tls():
 def test_a_change_reports_edited_files(files, old, new, status, message):
     init("--tls", *HOSTS)
     for file in Path("ring").glob(files):
-        file.write_text(file.read_text().replace(old, new))
+        text = file.read_text().replace(old, new)
+        file.write_text(text.replace("cluster_listen", "# cluster_listen") if old == "cluster_slot" else text)
     done = run("ring", "init", "--from", "ring", "--out", "next")
     assert done.returncode == status and message in done.stderr, done.stderr
     assert Path("next").exists() == (status == 0)
@@ -162,7 +216,7 @@ def test_a_change_reports_edited_files(files, old, new, status, message):
 
 @pytest.mark.parametrize("store", ["durable", "memcached"])
 def test_a_change_keeps_an_admin_token_that_was_added_without_passwords(store):
-    init("--store", store, *HOSTS)
+    init("--open", "--store", store, *HOSTS)
     Path("ring/admin.pw").write_text("secret\n")
     for file in Path("ring").glob("*/kvferry.yml"):
         opened = file.parent.name + ":9115\n    token: file:/etc/kvferry/admin.pw"
@@ -194,8 +248,8 @@ def test_a_change_stops_if_the_ring_has_users_and_their_password_file_is_gone(lo
 
 
 def test_a_weak_ring_gets_warnings():
-    warnings = init("one.test:a:dc1", "two.test:b:dc1").stderr
-    assert all(text in warnings for text in ("fewer than 3 racks", "--tls and --passwords", "all IPv4 interfaces"))
+    warnings = init("--open", "one.test:a:dc1", "two.test:b:dc1").stderr
+    assert all(text in warnings for text in ("fewer than 3 racks", "can read and write all keys", "all IPv4 interfaces"))
 
 
 @pytest.mark.parametrize("words, status, message", [
@@ -206,7 +260,9 @@ def test_a_weak_ring_gets_warnings():
     ("--store redis:x h:a:d", 2, "--store must be"),
     ("--home here h:a:d", 2, "absolute path"),
     ("--remove h", 2, "--remove needs --from"),
-    ("--from old --tls", 2, "--from keeps"),
+    ("--from old --store memory", 2, "--from keeps"),
+    ("--update old --open", 2, "--open takes no passwords or TLS from an existing ring"),
+    ("--store memcached h:a:d", 1, "add --open"),
     ("--update old --out new", 2, "in place"),
     ("--renew h:a:d", 2, "--renew needs --update"),
     ("--from old", 1, "'old' has no readable"),
@@ -224,7 +280,7 @@ def test_a_weak_ring_gets_warnings():
     ("h:a#1:d", 1, "without '#'"),
     ("h:a:local", 1, "another datacenter name"),
     ("--ordering-datacenter e h:a:d", 1, "no node is in the ordering datacenter 'e'"),
-    ("--store memcached --passwords h:a:d", 1, "cannot log in"),
+    ("--store memcached --open --passwords h:a:d", 1, "cannot log in"),
     pytest.param(" ".join(f"h{number}:a:d" for number in range(1001)), 1, "give 1 to 1000", id="too many"),
 ])
 def test_a_mistake_is_explained_and_leaves_no_file(words, status, message):

@@ -28,7 +28,7 @@ def fixture_reader(tmp_path, cleanup, request):
     cleanup.add(site.stop)
 
     reader = Reader(site)
-    reader.type("kvferry ring init --tls --passwords 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
+    reader.type("kvferry ring init --store durable 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
     reader.follow(document_block(GUIDE, "guide-start"))
     reader.follow(document_block(GUIDE, "guide-write"))
     in_new_shell = Reader(site)

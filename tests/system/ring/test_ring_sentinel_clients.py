@@ -80,7 +80,7 @@ def leader_among(hosts: list) -> str:
                                      pytest.param(["--client-tls"], marks=pytest.mark.slow)], ids=" ".join)
 def test_predis_reads_writes_and_fails_over_on_a_new_ring(tmp_path, cleanup, options):
     hosts, files = [trial_host(number) for number in (1, 2, 3)], tmp_path / "ring"
-    init_ring(files, *options, *("%s:%s:dc1" % pair for pair in zip(hosts, "abc")))
+    init_ring(files, "--store", "durable", *options, *("%s:%s:dc1" % pair for pair in zip(hosts, "abc")))
     nodes = {host: start_node(files / host / "kvferry.yml", engine_in_turn(len(options))) for host in hosts}
     for node in nodes.values():
         cleanup.add(node.kill)

@@ -21,7 +21,7 @@ def init(*words) -> str:
 
 
 def make_ring(*options):
-    init("--store", "managed", "--tls", *options, *(f"{host}:{rack}:dc1" for host, rack in zip(HOSTS, "abc")))
+    init("--open", "--tls", *options, *(f"{host}:{rack}:dc1" for host, rack in zip(HOSTS, "abc")))
 
 
 @pytest.fixture(autouse=True)

@@ -217,7 +217,10 @@ def test_status_warns_until_all_nodes_order_remote_writes(tmp_path):
 def test_init_says_which_layout_it_has_written(tmp_path):
     hosts = ["10.0.1.2:a:dc1", "10.0.6.2:a:dc2"]
     assert "dc1 orders" not in init_ring(tmp_path / "one", hosts[0])
-    assert "SET and DEL stay local" in init_ring(tmp_path / "local", *hosts)
+    assert "dc1 orders all writes" in init_ring(tmp_path / "bare", *hosts)
+    (tmp_path / "bare/shared.yml").write_text("ring:\n  order_remote_writes: false\n")
+    assert "SET and DEL stay local" in init_ring(tmp_path / "local", "--from", tmp_path / "bare")
+    assert "remove that setting" in run("ring", "init", "--update", tmp_path / "bare", *ORDERED).stderr
     assert "dc1 orders all writes" in init_ring(tmp_path / "ordered", "--from", tmp_path / "one", *ORDERED, hosts[1])
     assert "dc1 orders all writes" in init_ring(tmp_path / "kept", "--from", tmp_path / "ordered", "10.0.7.2:b:dc2")
     refused = run("ring", "init", "--out", tmp_path / "none", *ORDERED, "--ordering-datacenter", "local", *hosts)

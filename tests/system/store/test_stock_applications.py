@@ -21,7 +21,8 @@ def test_laravel_django_and_rails(tmp_path, io, cleanup, way):
     if way == "ring":
         for host in servers:
             home = tmp_path / host.device / host.address
-            init_ring(home.parent, "--home", home, *("%s:%s:dc1" % (each.address, rack) for each, rack in zip(servers, "abc")))
+            init_ring(home.parent, "--store", "durable", "--open", "--home", home,
+                      *("%s:%s:dc1" % (each.address, rack) for each, rack in zip(servers, "abc")))
             with host.entered():
                 cleanup.add(start_node(home / "kvferry.yml", io).kill)
         with servers[0].entered():

@@ -74,14 +74,20 @@ base::Result<void> settle_init_request(InitRequest& request, const std::string& 
   if (request.from.empty() && request.added.empty()) {
     return init_error("give the hosts, such as 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1");
   }
-  if (!request.from.empty() && (!store.empty() || !setup.home.empty() || setup.has_tls)) {
-    return init_error(fmt::format("{} keeps --store, --home and --tls; leave them out",
+  if (!request.from.empty() && (!store.empty() || !setup.home.empty())) {
+    return init_error(fmt::format("{} keeps --store and --home; leave them out",
                                   request.is_update ? "--update" : "--from"));
+  }
+  if (!request.from.empty() && request.is_open && !setup.has_passwords) {
+    return init_error("--open takes no passwords or TLS from an existing ring; leave it out");
   }
   if (!store.empty() && !parse_setup_store(store, setup)) {
     return init_error(fmt::format(
-        "--store must be durable, managed, memory, redis[:PORT] or memcached[:PORT], found '{}'",
+        "--store must be managed, durable, memory, redis[:PORT] or memcached[:PORT], found '{}'",
         store));
+  }
+  if (request.from.empty() && setup.store != SetupStore::Memcached) {
+    setup.is_cluster = true;
   }
   if (!setup.home.empty() && !setup.home.starts_with('/')) {
     return init_error(fmt::format("--home must be an absolute path, found '{}'", setup.home));
@@ -117,6 +123,7 @@ std::optional<int> parse_init_request(std::span<const std::string> arguments,
                       {"--order-remote-writes", &request.setup.orders_remote_writes},
                       {"--client-tls", &request.setup.has_client_tls},
                       {"--passwords", &request.setup.has_passwords},
+                      {"--open", &request.is_open},
                       {"--new-authority", &request.replaces_authority},
                       {"--renew", &request.renews_certificates},
                       {"--remove", &request.removed}}};
@@ -154,17 +161,18 @@ void print_setup_table(const ring::Ring& ring, const std::string& out) {
   fmt::print("{}\n", table_text(rows, "<<<>><"));
 }
 
-void print_ordering(const RingSetup& setup) {
+void print_ordering(const RingSetup& setup, bool orders_remote_writes) {
   const auto ordering =
       std::ranges::count(setup.nodes, setup.ordering_datacenter, &ring::RingNode::datacenter);
   if (ordering == 0 || ordering == std::ssize(setup.nodes)) {
     return;
   }
-  fmt::print("{} orders {}.\n", base::terminal_safe(setup.ordering_datacenter),
-             setup.orders_remote_writes
-                 ? "all writes, so a write elsewhere takes one round trip, and fails during a cut"
-                 : "updates. Elsewhere SET and DEL stay local, and an update can undo them; "
-                   "--order-remote-writes prevents that");
+  fmt::print(
+      "{} orders {}.\n", base::terminal_safe(setup.ordering_datacenter),
+      orders_remote_writes
+          ? "all writes, so a write elsewhere takes one round trip, and fails during a cut"
+          : "updates. Elsewhere SET and DEL stay local, and an update can undo them, because "
+            "the files have 'order_remote_writes: false'");
 }
 
 std::string_view store_sentence(SetupStore store) {
@@ -273,9 +281,9 @@ std::vector<std::string> find_setup_risks(const RingSetup& setup, const ring::Ri
     }
   }
   if (!setup.is_trial() && !(setup.has_tls && setup.has_passwords)) {
-    risks.emplace_back(
-        "without both --tls and --passwords, any host that reaches a node can read and write all "
-        "keys; use a private network");
+    risks.push_back(fmt::format(
+        "{}, so any host that reaches a node can read and write all keys; use a private network",
+        setup.has_tls ? "clients need no password" : "the ring has no TLS between its nodes"));
   }
   if (!std::ranges::all_of(setup.nodes, [](const ring::RingNode& node) {
         return is_ip_address(peer_address_of(node).host);
@@ -312,7 +320,7 @@ int run_ring_init(std::span<const std::string> arguments) {
     return 0;
   }
   print_setup_table(init.layout(), out);
-  print_ordering(init.setup());
+  print_ordering(init.setup(), init.orders_remote_writes());
   if (request.from.empty()) {
     print_next_steps(init.setup(), out);
   } else if (request.replaces_authority) {

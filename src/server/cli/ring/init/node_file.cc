@@ -54,7 +54,7 @@ class NodeFileText {
            sentinel() + cluster() +
            setting_line("dyn_listen", public_listener(peer_.port), "for the other nodes") +
            setting_line("stats_listen", local_address(kSetupConsolePort),
-                        "for kvferry ring status; it has no password");
+                        "for the kvferry ring commands");
   }
 
   /// The seeds go in a file, which unlike `dyn_seeds` can change without a restart. A ring that has

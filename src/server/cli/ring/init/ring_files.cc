@@ -99,11 +99,28 @@ base::Result<void> RingFiles::inherit() {
         "the ring of {} uses no TLS, so it has no {}", request_.from,
         request_.replaces_authority ? "authority to replace" : "certificates to renew"));
   }
-  if (wanted.orders_remote_writes && !std::exchange(setup_.orders_remote_writes, true)) {
-    warnings_.emplace_back(
-        "the running nodes lack --order-remote-writes until you deploy their new files");
+  setup_.orders_remote_writes = setup_.orders_remote_writes || wanted.orders_remote_writes;
+  if (!wanted.ordering_datacenter.empty()) {
+    setup_.ordering_datacenter = wanted.ordering_datacenter;
+  }
+  return inherit_protection();
+}
+
+base::Result<void> RingFiles::inherit_protection() {
+  const RingSetup& wanted = request_.setup;
+  if (wanted.has_tls && !std::exchange(setup_.has_tls, true) && !setup_.home.empty()) {
+    warnings_.push_back(fmt::format(
+        "a running ring gets TLS in three rounds of reloads: with 'peer_tls_stage: accept' in "
+        "{}/{}, then with 'connect', and then without that setting",
+        request_.out, kSharedFileName));
   }
   if (wanted.has_passwords && !std::exchange(setup_.has_passwords, true)) {
+    if (!setup_.has_tls && !setup_.is_trial() && !request_.is_open &&
+        setup_.store != SetupStore::Memcached) {
+      return files_error(
+          "passwords do not protect the peer port, at which any host could still read and write "
+          "all keys; add --tls, or --open to accept that");
+    }
     warnings_.push_back(fmt::format(
         "once you deploy the new files, clients need the password in {}/app.pw", request_.out));
   }
@@ -111,9 +128,22 @@ base::Result<void> RingFiles::inherit() {
     warnings_.push_back(fmt::format(
         "once you deploy the new files, clients need TLS, and must trust {}/ca.crt", request_.out));
   }
-  if (!wanted.ordering_datacenter.empty()) {
-    setup_.ordering_datacenter = wanted.ordering_datacenter;
+  return {};
+}
+
+/// Protects a new ring that other hosts can reach, as far as its clients allow.
+base::Result<void> RingFiles::apply_defaults() {
+  if (!request_.from.empty() || setup_.is_trial()) {
+    return {};
   }
+  const bool is_memcached = setup_.store == SetupStore::Memcached;
+  if (is_memcached && !request_.is_open) {
+    return files_error(
+        "memcached clients cannot log in to a ring, so any host that reaches a node could read and "
+        "write all keys; restrict the client port with a firewall, and add --open");
+  }
+  setup_.has_passwords = setup_.has_passwords || !request_.is_open;
+  setup_.has_tls = setup_.has_tls || !request_.is_open || is_memcached;
   return {};
 }
 
@@ -156,6 +186,9 @@ base::Result<void> RingFiles::plan() {
     warnings_.emplace_back(kFirstSplitWarning);
   }
   setup_.nodes = std::move(*nodes);
+  if (auto applied = apply_defaults(); !applied) {
+    return applied;
+  }
   if (setup_.ordering_datacenter.empty() && !setup_.nodes.empty()) {
     setup_.ordering_datacenter = setup_.nodes.front().datacenter;
   }
@@ -195,6 +228,15 @@ base::Result<void> RingFiles::add_configurations() {
     NewFile file{host_file_name(node, kNodeFileName), std::move(*text)};
     if (std::string mistake = find_node_mistake(file, setup_.has_passwords); !mistake.empty()) {
       return files_error(std::move(mistake));
+    }
+    if (file.content.find(" order_remote_writes: false") != std::string::npos) {
+      if (request_.setup.orders_remote_writes) {
+        return files_error(fmt::format(
+            "{} would have 'order_remote_writes: false'; remove that setting from {}, or from that "
+            "file",
+            file.name, kSharedFileName));
+      }
+      orders_remote_writes_ = false;
     }
     files_.push_back(std::move(file));
     files_.push_back({host_file_name(node, kSeedFileName), seeds});

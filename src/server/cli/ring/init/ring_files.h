@@ -22,6 +22,7 @@ struct InitRequest {
   std::vector<std::string> added{};
   std::vector<std::string> removed{};
   bool is_update = false;  // `from` and `out` are one directory, which is changed in place.
+  bool is_open = false;    // The operator accepts that any host may read and write the keys.
   bool renews_certificates = false;
   bool replaces_authority = false;
 };
@@ -36,11 +37,14 @@ class RingFiles {
   // These are valid after write() has succeeded.
   const RingSetup& setup() const { return setup_; }
   const ring::Ring& layout() const { return *ring_; }
+  bool orders_remote_writes() const { return orders_remote_writes_; }
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
   base::Result<std::string> read_earlier(const std::string& name) const;
   base::Result<void> inherit();
+  base::Result<void> inherit_protection();
+  base::Result<void> apply_defaults();
   base::Result<void> read_earlier_files();
   base::Result<void> plan();
   base::Result<void> add_configurations();
@@ -62,6 +66,7 @@ class RingFiles {
   std::string shared_text_;
   std::vector<NewFile> files_;
   std::vector<std::string> warnings_;
+  bool orders_remote_writes_ = true;
 };
 
 }  // namespace kvferry::cli

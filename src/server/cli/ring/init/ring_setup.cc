@@ -63,7 +63,7 @@ std::string_view find_address_problem(const ring::RingNode& node, const RingSetu
            "its store, admin server and console; choose another";
   }
   if (setup.is_cluster && !setup.is_free_port(peer.port + kClusterPortOffset)) {
-    return "--cluster needs the fourth port after this one, which is not free; choose another";
+    return "cluster clients need the fourth port after this one, which is not free; choose another";
   }
   return {};
 }
@@ -158,7 +158,8 @@ base::Result<void> check_setup(const RingSetup& setup) {
     return setup_error("a ring of memcached servers has no Redis clients; leave out --cluster");
   }
   if (setup.has_passwords && setup.store == SetupStore::Memcached) {
-    return setup_error("memcached clients cannot log in to a ring; leave out --passwords");
+    return setup_error(
+        "memcached clients cannot log in to a ring; give --open in place of --passwords");
   }
   return {};
 }
@@ -200,7 +201,7 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
                   .store = setup_store_of(files.nodes.front()),
                   .store_port = node.store.port,
                   .is_cluster = is_cluster,
-                  .orders_remote_writes = node.convergence.orders_remote_writes,
+                  .orders_remote_writes = mentions("order_remote_writes: true"),
                   .has_tls = !node.peer_tls.cert.empty(),
                   .has_client_tls = files.nodes.front().tls.has_value(),
                   .has_sentinel = node.sentinel_listen.is_set(),

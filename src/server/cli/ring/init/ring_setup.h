@@ -33,14 +33,14 @@ enum class SetupStore : std::uint8_t { Durable, Managed, Memory, Redis, Memcache
 struct RingSetup {
   std::vector<ring::RingNode> nodes{};
   std::string ordering_datacenter{};
-  SetupStore store = SetupStore::Durable;
+  SetupStore store = SetupStore::Managed;
   std::uint16_t store_port = 0;  // Of the Redis or memcached server beside each node.
   /// The directory of a node's files and data on its host. If it is empty, the node uses the paths
   /// of the Debian package. In a trial, each new node has a subdirectory of it.
   std::string home{};
   std::map<std::string, std::string> kept_directories{};  // Of a trial's earlier nodes, by host.
   bool is_cluster = false;
-  bool orders_remote_writes = false;
+  bool orders_remote_writes = false;  // The files say so, although it is the default of a node.
   bool has_tls = false;
   bool has_client_tls = false;
   bool has_sentinel = true;      // It has no effect with memcached. Release 0.2.0 did not write it.

@@ -29,8 +29,7 @@ constexpr std::string_view kDirectoryMark = "$DIR/";
 /// These settings of `ring` belong to one node, or follow from the options of `ring init`.
 constexpr auto kUnsharedKeys = std::to_array<std::string_view>(
     {"advertise", "cluster_listen", "datacenter", "dyn_listen", "hash", "hash_tag", "listen",
-     "order_remote_writes", "ordering_datacenter", "primary_listen", "rack", "sentinel_listen",
-     "tokens"});
+     "ordering_datacenter", "primary_listen", "rack", "sentinel_listen", "tokens"});
 
 bool is_shareable(const SettingKey& key) {
   return key.section != "ring" || std::ranges::count(kUnsharedKeys, key.name) == 0;
