@@ -50,7 +50,8 @@ def test_each_store_passes_the_strict_check_without_a_remark(store):
 
 def traits(host: str, folder: str = "ring") -> set:
     file = yaml.safe_load(Path(folder, host, "kvferry.yml").read_text())
-    return {"peer_tls_ca", "users", "cluster_listen", "managed", "durable", "order_remote_writes"} & {*file["ring"], *file["kvferry"]}
+    names = {"peer_tls_ca", "users", "cluster_listen", "managed", "durable", "order_remote_writes"}
+    return names & {*file["ring"], *file["kvferry"]}
 
 
 @pytest.mark.parametrize("words, expected", [
@@ -97,6 +98,26 @@ def test_tls_between_the_nodes_takes_the_authority_that_the_clients_trust():
     init("--update", "ring", "--tls")
     assert {Path(name).name for name, text in contents("ring").items() if before[name] != text} == {"kvferry.yml"}
     assert "peer_tls_ca" in traits("10.0.2.2")
+
+
+@pytest.mark.parametrize("first, later, has_tls", [
+    ("--client-tls", "", True), ("--tls", "", False), ("--open --client-tls", "", False), ("--tls", "--client-tls", True),
+    ("--open --tls --client-tls", "--passwords", True)])
+def test_an_admin_server_with_a_token_has_tls_if_the_clients_have(first, later, has_tls):
+    init(*first.split(), *HOSTS)
+    assert "edited" not in init("--update", "ring", *later.split(), "10.0.4.2:d:dc1").stderr
+    for host in ("10.0.1.2", "10.0.4.2"):
+        assert ("tls" in yaml.safe_load(contents("ring")[host + "/kvferry.yml"])["kvferry"]["admin"]) == has_tls
+
+
+def test_the_admin_server_of_an_earlier_ring_gets_tls_only_when_asked():
+    init("--client-tls", *HOSTS)
+    wanted = contents("ring")
+    for file in Path("ring").glob("*/kvferry.yml"):
+        file.write_text(re.sub("    tls: .*\n", "", file.read_text()))
+    before = contents("ring")
+    assert not init("--update", "ring").stderr and contents("ring") == before != wanted
+    assert "needs HTTPS" in init("--update", "ring", "--client-tls").stderr and contents("ring") == wanted
 
 
 def test_secrets_are_private_with_any_umask_and_certificates_are_valid():

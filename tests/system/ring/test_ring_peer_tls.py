@@ -30,7 +30,10 @@ SEEDS = "10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1"
 PAUSE_SECONDS = 0.001
 # The workstation loses its network after that many installations.
 FAILING_SSH = """echo %d >left
-ssh() { [[ $* != *"; remote_install "* ]] || { echo $(($(<left) - 1)) >left; [ $(<left) -ge 0 ]; } || return 255; command ssh "$@"; }
+ssh() {
+  [[ $* != *"; remote_install "* ]] || { echo $(($(<left) - 1)) >left; [ $(<left) -ge 0 ]; } || return 255
+  command ssh "$@"
+}
 export -f ssh
 ! kvferry-deploy ring"""
 
@@ -149,7 +152,8 @@ def test_an_interrupted_rollout_leaves_a_ring_whose_nodes_can_restart_and_is_fin
 
 
 @pytest.mark.parametrize("ring_has_tls, own_text, peers_text", [
-    (False, "uses peer TLS, but the nodes that it reaches run without it", "requires peer TLS, but this node connects without it"),
+    (False, "uses peer TLS, but the nodes that it reaches run without it",
+     "requires peer TLS, but this node connects without it"),
     (True, "connects without TLS, which the nodes that it reaches require", "runs without the peer TLS that this node uses"),
 ], ids=["only the node has TLS", "only the node lacks TLS"])
 def test_status_names_tls_that_only_some_nodes_have(tmp_path, cleanup, ring_has_tls, own_text, peers_text):

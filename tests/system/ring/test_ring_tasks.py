@@ -183,6 +183,12 @@ def test_the_common_tasks_lose_no_job_and_a_replacement_gets_all_their_results(r
              "status has no warning")
 
 
+def test_the_admin_token_is_accepted_only_with_tls(reader):
+    curl = "curl -so /dev/null -w '%{http_code}' --cacert ring/ca.crt -H \"Authorization: Bearer $(cat ring/admin.pw)\" "
+    assert reader.type(curl + "https://10.0.1.2:9115/metrics") == reader.type(curl + "http://10.0.1.2:9115/readyz") == "200"
+    assert reader.type(curl + "http://10.0.1.2:9115/metrics").startswith("4")
+
+
 def test_a_rollout_that_meets_a_wrong_file_or_a_dead_host_changes_nothing(reader, tmp_path):
     def installed() -> dict:
         return {file: file.is_file() and file.read_bytes() for file in tmp_path.glob("10.*/etc/kvferry/*")}

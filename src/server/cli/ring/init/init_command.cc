@@ -86,6 +86,7 @@ base::Result<void> settle_init_request(InitRequest& request, const std::string& 
         "--store must be managed, durable, memory, redis[:PORT] or memcached[:PORT], found '{}'",
         store));
   }
+  setup.has_admin_tls = setup.has_client_tls;
   if (request.from.empty() && setup.store != SetupStore::Memcached) {
     setup.is_cluster = true;
   }
@@ -227,7 +228,8 @@ void print_next_steps(const RingSetup& setup, const std::string& out) {
         out);
   }
   if (setup.has_client_tls) {
-    fmt::print("Clients connect with TLS, and trust the certificate in {}/ca.crt.\n", out);
+    fmt::print("Clients {}connect with TLS, and trust the certificate in {}/ca.crt.\n",
+               setup.has_passwords ? "and the dashboard's users " : "", out);
   }
   if (const auto port = setup.sentinel_port_of(setup.nodes.front())) {
     fmt::print(

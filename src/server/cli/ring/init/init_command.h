@@ -20,7 +20,7 @@ inline constexpr std::string_view kRingInitUsage =
     "  --open         leaves out the passwords and that TLS, so any host may use the keys;\n"
     "                 a memcached ring needs it, and keeps the TLS\n"
     "  --tls          makes an authority and certificates for TLS between the nodes\n"
-    "  --client-tls   does the same for TLS from clients\n"
+    "  --client-tls   does the same for TLS from clients, and to the admin server\n"
     "  --passwords    makes a password for clients, and one for the admin server\n"
     "  --home DIR     where each host keeps its files and data (the Debian package's paths)\n"
     "  --ordering-datacenter NAME\n"

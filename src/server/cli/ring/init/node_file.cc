@@ -28,8 +28,9 @@ class NodeFileText {
                                            : config_directory_) {}
 
   std::string text() const {
-    return "ring:\n" + identity() + seeds() + replication() + store() + tls() + client_tls() +
-           open_commands() + "kvferry:\n" + process() + access() +
+    return "ring:\n" + identity() + seeds() + replication() + store() + tls() +
+           (setup_.has_client_tls ? certificate_line() : "") + open_commands() + "kvferry:\n" +
+           process() + access() +
            (setup_.store == SetupStore::Memory ? "memory:\n  protocol: store\n" : "");
   }
 
@@ -122,10 +123,7 @@ class NodeFileText {
                : "";
   }
 
-  std::string client_tls() const {
-    if (!setup_.has_client_tls) {
-      return {};
-    }
+  std::string certificate_line() const {
     return fmt::format("  tls: {{cert: {}, key: {}}}\n",
                        config::yaml_scalar(config_directory_ + "/node.crt").text,
                        config::yaml_scalar(config_directory_ + "/node.key").text);
@@ -160,6 +158,9 @@ class NodeFileText {
     std::string admin =
         fmt::format("  admin:\n  {}  {}", setting_line("listen", public_listener(kSetupAdminPort)),
                     setting_line("token", "file:" + config_directory_ + "/admin.pw"));
+    if (setup_.has_admin_tls) {
+      admin += "  " + certificate_line();
+    }
     if (!setup_.has_passwords) {
       return admin;
     }

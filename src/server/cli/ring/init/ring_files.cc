@@ -128,6 +128,12 @@ base::Result<void> RingFiles::inherit_protection() {
     warnings_.push_back(fmt::format(
         "once you deploy the new files, clients need TLS, and must trust {}/ca.crt", request_.out));
   }
+  const bool had_token = earlier_.setup.has_passwords || earlier_.setup.has_admin_token;
+  if (setup_.has_client_tls && (wanted.has_client_tls || !had_token) &&
+      !std::exchange(setup_.has_admin_tls, true) && had_token) {
+    warnings_.emplace_back(
+        "once you deploy the new files, the admin server needs HTTPS, except for health checks");
+  }
   return {};
 }
 

@@ -196,18 +196,20 @@ base::Result<RingSetup> read_setup(const std::string& directory) {
   const auto mentions = [&](std::string_view word) {
     return text->find(word) != std::string::npos;
   };
-  RingSetup setup{.nodes = survey.nodes,
-                  .ordering_datacenter = node.convergence.ordering_datacenter,
-                  .store = setup_store_of(files.nodes.front()),
-                  .store_port = node.store.port,
-                  .is_cluster = is_cluster,
-                  .orders_remote_writes = mentions("order_remote_writes: true"),
-                  .has_tls = !node.peer_tls.cert.empty(),
-                  .has_client_tls = files.nodes.front().tls.has_value(),
-                  .has_sentinel = node.sentinel_listen.is_set(),
-                  .has_primary_port = node.primary_listen.is_set(),
-                  .allows_flush = !files.nodes.front().allow.empty(),
-                  .has_admin_token = mentions("/admin.pw")};
+  RingSetup setup{
+      .nodes = survey.nodes,
+      .ordering_datacenter = node.convergence.ordering_datacenter,
+      .store = setup_store_of(files.nodes.front()),
+      .store_port = node.store.port,
+      .is_cluster = is_cluster,
+      .orders_remote_writes = mentions("order_remote_writes: true"),
+      .has_tls = !node.peer_tls.cert.empty(),
+      .has_client_tls = files.nodes.front().tls.has_value(),
+      .has_admin_tls = files.nodes.front().tls.has_value() && mentions("\n    tls: {cert: "),
+      .has_sentinel = node.sentinel_listen.is_set(),
+      .has_primary_port = node.primary_listen.is_set(),
+      .allows_flush = !files.nodes.front().allow.empty(),
+      .has_admin_token = mentions("/admin.pw")};
   // The token alone proves nothing, because a ring without passwords gets one when its admin port
   // is opened. Any sign of logins beside it counts, so that no new node is left open to clients.
   std::error_code ignored;

@@ -43,6 +43,7 @@ struct RingSetup {
   bool orders_remote_writes = false;  // The files say so, although it is the default of a node.
   bool has_tls = false;
   bool has_client_tls = false;
+  bool has_admin_tls = false;    // It needs the admin token. Release 0.8.0 did not write it.
   bool has_sentinel = true;      // It has no effect with memcached. Release 0.2.0 did not write it.
   bool has_primary_port = true;  // It needs the Sentinel port. Release 0.4.0 did not write it.
   /// Clients without a password may flush and list keys. Release 0.4.0 did not write that.
