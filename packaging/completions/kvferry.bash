@@ -26,8 +26,8 @@ _kvferry() {
       options+=' --open --cluster --order-remote-writes --update --renew'
       [[ $previous != --store ]] || words='managed durable memory redis memcached'
       ;;
-    ring:backup) options='--token-file --force' ;;
-    ring:restore) options='--token-file --replace --check' ;;
+    ring:backup) options='--force' ;;
+    ring:restore) options='--replace --check' ;;
     ring:status) options='--json --wait' ;;
     ring:repair | ring:scrub | ring:leave | ring:join) options='--no-wait' ;;
     ring:force) options='--check --no-wait' ;;
@@ -41,6 +41,7 @@ _kvferry() {
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac
+  [[ $command:$action != ring:@(backup|restore|status|repair|scrub|leave|join|force|add|remove|failover) ]] || options+=' --token-file --cacert'
   [[ $current != -* ]] || words="$options --help"
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
 }

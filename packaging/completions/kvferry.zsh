@@ -16,6 +16,7 @@ _kvferry_ring() {
     'remove:take an unreachable member out of the ring'
   )
   (( CURRENT == 2 )) && _describe action actions
+  local -a console=('--token-file[the admin token]:file:_files' '--cacert[connect with TLS, and trust this authority]:file:_files')
   case $words[2] in
     init)
       _arguments '--out[where to write]:directory:_files -/' '--store[kind of store]:kind:(managed durable memory redis memcached)' \
@@ -27,15 +28,15 @@ _kvferry_ring() {
         '--ordering-datacenter[datacenter that orders updates]:name:' '--from[change this ring]:directory:_files -/' \
         '*--remove[drop a node]:host:' '*:node:'
       ;;
-    backup) _arguments '--force[also without a majority]' '--token-file[the admin token]:file:_files' '*:file:_files' ;;
+    backup) _arguments $console '--force[also without a majority]' '*:file:_files' ;;
     restore)
-      _arguments '--token-file[the admin token]:file:_files' '(--check)--replace[overwrite existing keys]' \
+      _arguments $console '(--check)--replace[overwrite existing keys]' \
         '(--replace)--check[only check the source]' '*:file:_files'
       ;;
-    status) _arguments '--json[print JSON]' '--wait[wait for a healthy ring]:seconds:' '*:address:' ;;
-    force) _arguments '--check[only say what it would do]' '--no-wait[return without showing progress]' '*:address:' ;;
-    repair|scrub|leave|join) _arguments '--no-wait[return without showing progress]' '*:address:' ;;
-    add|remove|failover) _arguments '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
+    status) _arguments $console '--json[print JSON]' '--wait[wait for a healthy ring]:seconds:' '*:address:' ;;
+    force) _arguments $console '--check[only say what it would do]' '--no-wait[return without showing progress]' '*:address:' ;;
+    repair|scrub|leave|join) _arguments $console '--no-wait[return without showing progress]' '*:address:' ;;
+    add|remove|failover) _arguments $console '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
   esac
 }

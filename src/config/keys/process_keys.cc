@@ -303,7 +303,8 @@ constexpr Key<AdminOptions> kAdminKeys[] = {
       .type = ValueType::Secret,
       .least = 1,
       .most = 512,
-      .doc = "Bearer token for all paths except `/healthz`, `/readyz` and the dashboard's files."},
+      .doc = "Bearer token for all paths except `/healthz`, `/readyz` and the dashboard's files. "
+             "On a ring node, the console's commands need it too."},
      kField<AdminOptions, &AdminOptions::token>},
     {{.name = "tls",
       .type = ValueType::Mapping,

@@ -190,8 +190,8 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
     {{.name = "stats_listen",
       .type = ValueType::Endpoint,
       .default_text = "127.0.0.1:22222",
-      .doc = "Address of the node's console, which `kvferry ring` commands use. It has no "
-             "password, so keep it on loopback."},
+      .doc = "Address of the node's console, which `kvferry ring` commands use. The admin "
+             "token guards its commands; without one, keep it on loopback."},
      kAddressField<&NodeConfig::admin_listen>},
     {{.name = "stats_interval",
       .type = ValueType::Millis,

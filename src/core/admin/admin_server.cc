@@ -1,11 +1,16 @@
 #include "core/admin/admin_server.h"
 
 #include <algorithm>
+#include <array>
+#include <climits>
+#include <unistd.h>
 #include <utility>
 
 #include "core/admin/connection.h"
 #include "core/admin/metrics_writer.h"
+#include "core/admin/request_origin.h"
 #include "core/base/check.h"
+#include "core/net/locality.h"
 
 namespace kvferry::admin {
 
@@ -15,16 +20,20 @@ constexpr std::string_view kBrowserText =
     "this command changes the server, so web browsers may not send it; use a client such as curl, "
     "without Origin, Referer, Accept-Language, Sec-Fetch-Site or a browser's User-Agent\n";
 
+constexpr std::string_view kForeignHostText =
+    "this server does not answer to the name in the Host header, which another site may control; "
+    "use its IP address or localhost, or send its admin token\n";
+
+// A redirect would let a client go on sending its token in clear text without anyone noticing.
+constexpr std::string_view kTlsText =
+    "this path is served only with TLS; use https://, or --cacert with `kvferry ring`\n";
+
 constexpr std::string_view kBearer = "Bearer ";
 constexpr std::string_view kHealthPath = "/healthz";
 
 /// HEAD is answered by the route of GET.
 std::string_view route_method(const http::Request& request) noexcept {
   return request.method == "HEAD" ? std::string_view("GET") : request.method;
-}
-
-bool is_probe(const http::Request& request) noexcept {
-  return request.path == kHealthPath || request.path == kReadinessPath;
 }
 
 bool has_bearer(const http::Request& request, std::string_view token) noexcept {
@@ -38,43 +47,21 @@ http::Response token_demand() {
           .fields = {{"WWW-Authenticate", "Bearer"}}};
 }
 
-bool is_on_this_host(const net::Address& peer) {
-  if (peer.is_unix()) {
-    return true;
-  }
-  const std::string text = peer.to_string();
-  return text.starts_with("127.") || text.starts_with("[::1]") || text.starts_with("[::ffff:127.");
+http::Response forbidden(std::string_view text) {
+  return {.status = 403, .body = std::string(text)};
 }
 
-std::optional<http::Response> data_refusal(const DataAccess& access, const http::Request& request,
-                                           const net::Address& peer) {
-  if (!access.token.empty()) {
-    return has_bearer(request, access.token) ? std::nullopt : std::optional(token_demand());
-  }
-  if (!access.has_passwords && is_on_this_host(peer)) {
-    return std::nullopt;
-  }
-  return http::Response{
-      .status = 403,
-      .body = std::string(access.has_passwords ? "this server's clients need passwords"
-                                               : "the request comes from another host") +
-              ", so access to all data needs a token; set `token` under `admin` in the server's "
-              "file\n"};
+http::Response token_advice(std::string_view reason) {
+  return forbidden(std::string(reason) +
+                   " needs a token; set `token` under `admin` in the server's file\n");
+}
+
+std::string name_of_this_host() {
+  std::array<char, HOST_NAME_MAX + 1> name{};
+  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
 }
 
 }  // namespace
-
-bool is_from_browser(const http::Request& request) noexcept {
-  // Pages of the same origin count too, because a hostile site can point its own host name at this
-  // server. Such a page can avoid Origin, Referer and Sec-Fetch-Site, and some browsers let it set
-  // User-Agent, but it cannot remove Accept-Language. Node.js sends that field too, along with a
-  // lone Sec-Fetch-Mode, which no page can cause.
-  // PowerShell imitates a browser's User-Agent, but names itself there too.
-  const std::string_view agent = request.field("user-agent").value_or("");
-  return request.field("origin") || request.field("referer") || request.field("sec-fetch-site") ||
-         (agent.starts_with("Mozilla/") && agent.find("PowerShell/") == std::string_view::npos) ||
-         (request.field("accept-language") && !request.field("sec-fetch-mode"));
-}
 
 bool is_same_token(std::string_view given, std::string_view token) noexcept {
   unsigned difference = given.size() == token.size() ? 0 : 1;
@@ -86,7 +73,9 @@ bool is_same_token(std::string_view given, std::string_view token) noexcept {
 }
 
 AdminServer::AdminServer(net::Loop& loop, AdminOptions options)
-    : loop_(loop), options_(std::move(options)) {}
+    : loop_(loop),
+      options_(std::move(options)),
+      own_names_{options_.host_name, name_of_this_host()} {}
 
 AdminServer::~AdminServer() = default;
 
@@ -177,8 +166,47 @@ void AdminServer::note_activity(const Connection& connection) {
   }
 }
 
-bool AdminServer::is_allowed(const http::Request& request) const noexcept {
-  return options_.token.empty() || is_probe(request) || has_bearer(request, options_.token);
+bool AdminServer::is_probe(const http::Request& request) const noexcept {
+  return request.path == kHealthPath || request.path == kReadinessPath ||
+         (options_.role == Role::Console && request.path == "/ping");
+}
+
+std::optional<http::Response> AdminServer::origin_refusal(const http::Request& request) const {
+  if (!options_.token.empty() &&
+      (options_.role == Role::Admin || has_bearer(request, options_.token))) {
+    return std::nullopt;
+  }
+  if (is_from_other_site(request)) {
+    return forbidden("the pages of other sites may not use this server\n");
+  }
+  // Prometheus and other tools reach a public port by names that this server cannot know.
+  const bool needs_own_name = net::is_loopback(options_.listen) || is_from_browser(request);
+  if (needs_own_name && has_foreign_host(request, own_names_)) {
+    return forbidden(kForeignHostText);
+  }
+  return std::nullopt;
+}
+
+std::optional<http::Response> AdminServer::change_refusal(const Route& route,
+                                                          const http::Request& request,
+                                                          const Caller& caller) const {
+  if (is_from_browser(request)) {
+    return forbidden(kBrowserText);
+  }
+  if (!options_.token.empty()) {
+    return has_bearer(request, options_.token) ? std::nullopt : std::optional(token_demand());
+  }
+  if (route.kind == RouteKind::Data && data_has_passwords_) {
+    return token_advice("this server's clients need passwords, so access to all data");
+  }
+  if (route.kind == RouteKind::Data && !caller.address.is_unix() &&
+      !net::is_loopback(caller.address)) {
+    return token_advice("the request comes from another host, so access to all data");
+  }
+  if (options_.role == Role::Admin && !caller.is_on_this_host) {
+    return token_advice("the request comes from another host, so this command");
+  }
+  return std::nullopt;
 }
 
 std::string AdminServer::list_routes() const {
@@ -194,36 +222,37 @@ std::string AdminServer::list_routes() const {
 }
 
 http::Response AdminServer::run(const Route& route, const http::Request& request,
-                                const net::Address& peer) const {
+                                const Caller& caller) const {
   if (route.kind == RouteKind::Exact && route.method == "GET") {
     return route.handler(request);
   }
-  if (is_from_browser(request)) {
-    return {.status = 403, .body = std::string(kBrowserText)};
-  }
-  const bool is_data = route.kind == RouteKind::Data;
-  if (auto refusal = is_data ? data_refusal(data_access_, request, peer) : std::nullopt) {
+  if (std::optional<http::Response> refusal = change_refusal(route, request, caller)) {
     return std::move(*refusal);
   }
-  if (options_.log != nullptr && (!is_data || route.throttle.allows(loop_.now()))) {
-    base::log_admin_command(*options_.log, "http", peer.is_unix() ? "unix:0" : peer.to_string(),
+  if (options_.log != nullptr &&
+      (route.kind != RouteKind::Data || route.throttle.allows(loop_.now()))) {
+    base::log_admin_command(*options_.log, "http",
+                            caller.address.is_unix() ? "unix:0" : caller.address.to_string(),
                             std::string(request.method) + " " + std::string(request.path));
   }
   return route.handler(request);
 }
 
-http::Response AdminServer::answer(const http::Request& request, const net::Address& peer,
-                                   bool is_tls) const {
-  // A redirect would let a client go on sending its token in clear text without anyone noticing.
-  if (options_.tls != nullptr && !is_tls && !is_probe(request)) {
-    return {.status = 403, .body = "this path is served only with TLS; use https://\n"};
+http::Response AdminServer::answer(const http::Request& request, const Caller& caller) const {
+  const bool is_guarded =
+      (options_.role == Role::Admin || !caller.is_on_this_host) && !is_probe(request);
+  if (is_guarded && options_.tls != nullptr && !caller.uses_tls) {
+    return forbidden(kTlsText);
+  }
+  if (auto refusal = is_probe(request) ? std::nullopt : origin_refusal(request)) {
+    return std::move(*refusal);
   }
   if (options_.serve_static_file != nullptr) {
     if (std::optional<http::Response> file = options_.serve_static_file(request)) {
       return std::move(*file);
     }
   }
-  if (!is_allowed(request)) {
+  if (is_guarded && !options_.token.empty() && !has_bearer(request, options_.token)) {
     return token_demand();
   }
   std::string allowed;
@@ -233,13 +262,13 @@ http::Response AdminServer::answer(const http::Request& request, const net::Addr
       continue;
     }
     if (route.kind == RouteKind::Tree && (request.method == "GET" || request.method == "POST")) {
-      return run(route, request, peer);
+      return run(route, request, caller);
     }
     if (route.kind == RouteKind::Tree && route.path != request.path) {
       continue;
     }
     if (route.method == route_method(request)) {
-      return run(route, request, peer);
+      return run(route, request, caller);
     }
     allowed += (allowed.empty() ? "" : ", ") + route.method;
     allowed += route.method == "GET" ? ", HEAD" : "";

@@ -1,11 +1,16 @@
 // AdminServer: the HTTP server for operators, which runs on the control thread's loop.
 //
 // "/" lists the routes, and "/healthz" reports to load balancers whether to send traffic. The owner
-// registers all other routes. If a bearer token is set, it guards everything except /healthz and
-// kReadinessPath. With TLS, only those two paths are also served in plain HTTP, on the same port.
+// registers all other routes. Those that add_route() registers for GET only read, and all others
+// count as changes, which refuse web browsers and are logged. /healthz and kReadinessPath answer
+// every caller, and so does a console's /ping. For the other routes, the port's role decides:
 //
-// A route that changes something refuses web browsers and logs each use. That is every route except
-// those that add_route() registers for GET.
+//                      Role::Admin                       Role::Console
+//   with a token       all need it                       changes need it, and so do other hosts
+//   without a token    changes only from this host       any caller may use them
+//   with TLS           all need it                       other hosts need it
+//
+// A request that no token guards must not come from another site's page, or name a foreign host.
 //
 // Limits: The server closes a connection that sends no request for idle_timeout. Above
 // connections_max it closes the one that has been idle longest, so that idle clients cannot keep a
@@ -39,9 +44,13 @@
 
 namespace kvferry::admin {
 
+enum class Role : std::uint8_t { Admin, Console };
+
 struct AdminOptions {
   net::Address listen;
-  std::string token = {};  // Empty if no token is required.
+  Role role = Role::Admin;
+  std::string host_name = {};  // The name that `listen` was resolved from, if any.
+  std::string token = {};      // Empty if no token is required.
   net::TlsContextPtr tls = {};
   std::size_t connections_max = 64;
   base::Millis idle_timeout{30000};
@@ -51,22 +60,11 @@ struct AdminOptions {
   bool reuse_port = false;  // Another process may listen on the same TCP port.
 };
 
-/// Who may use the routes of add_data_route(). Without a token, only clients on this host may, and
-/// only if the data has no password either.
-struct DataAccess {
-  std::string token = {};
-  bool has_passwords = true;
-};
-
 /// The owner of a server may add this route. Probes send no token, so it needs none.
 inline constexpr std::string_view kReadinessPath = "/readyz";
 
 /// While a connection has this much unsent output, its further requests wait.
 inline constexpr std::size_t kAdminOutputBytesMax = std::size_t{64} * 1024;
-
-/// Returns true if a web browser may have sent `request`. A page can suppress or replace some of a
-/// browser's header fields, but not all of them.
-bool is_from_browser(const http::Request& request) noexcept;
 
 /// Returns true if `given` equals `token`. The time does not depend on where they differ.
 bool is_same_token(std::string_view given, std::string_view token) noexcept;
@@ -97,7 +95,10 @@ class AdminServer final : private net::AcceptHandler {
   /// Answers POST on exactly `path`, for a route that reveals or replaces the stored data. A
   /// transfer takes many requests, so at most one in a second is logged.
   void add_data_route(std::string path, Handler handler, std::string help = {});
-  void set_data_access(DataAccess access) { data_access_ = std::move(access); }
+  /// Without a token, the routes of add_data_route() serve only clients on loopback, and only if
+  /// the data has no passwords either.
+  void set_data_has_passwords(bool has_passwords) noexcept { data_has_passwords_ = has_passwords; }
+  const net::TlsContextPtr& tls() const noexcept { return options_.tls; }
   const std::string& token() const noexcept { return options_.token; }
   /// The new token also applies to the connections that are open.
   void set_token(std::string token) { options_.token = std::move(token); }
@@ -120,6 +121,11 @@ class AdminServer final : private net::AcceptHandler {
  private:
   class Connection;
   enum class RouteKind : std::uint8_t { Exact, Tree, Action, Data };
+  struct Caller {
+    net::Address address;
+    bool is_on_this_host = false;
+    bool uses_tls = false;
+  };
   struct Route {
     std::string method;
     std::string path;
@@ -135,16 +141,19 @@ class AdminServer final : private net::AcceptHandler {
   /// Moves `connection` to the end of connections_.
   void note_activity(const Connection& connection);
 
-  http::Response answer(const http::Request& request, const net::Address& peer, bool is_tls) const;
-  http::Response run(const Route& route, const http::Request& request,
-                     const net::Address& peer) const;
+  http::Response answer(const http::Request& request, const Caller& caller) const;
+  http::Response run(const Route& route, const http::Request& request, const Caller& caller) const;
   std::string list_routes() const;
-  bool is_allowed(const http::Request& request) const noexcept;
+  std::optional<http::Response> origin_refusal(const http::Request& request) const;
+  bool is_probe(const http::Request& request) const noexcept;
+  std::optional<http::Response> change_refusal(const Route& route, const http::Request& request,
+                                               const Caller& caller) const;
 
   net::Loop& loop_;
   AdminOptions options_;
   std::vector<Route> routes_;
-  DataAccess data_access_;
+  std::vector<std::string> own_names_;
+  bool data_has_passwords_ = true;
   std::list<Connection> connections_;  // The one that has been idle longest is first.
   std::uint64_t rejected_ = 0;
   bool is_draining_ = false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/net/locality.h"
 #include "core/net/tls_filter.h"
 
 namespace kvferry::admin {
@@ -16,7 +17,7 @@ AdminServer::Connection::Connection(AdminServer& server, net::StreamPtr stream,
                                     const net::Address& peer)
     : server_(server),
       stream_(std::move(stream)),
-      peer_(peer),
+      caller_{.address = peer, .is_on_this_host = net::has_local_peer(stream_->fd())},
       deadline_(net::Timer::Callback::to<&Connection::on_idle>(this)),
       poll_timer_(net::Timer::Callback::to<&Connection::on_poll>(this)) {
   stream_->set_handler(*this);
@@ -30,6 +31,7 @@ void AdminServer::Connection::on_data(std::string_view bytes) {
   }
   const net::TlsContextPtr& tls = server_.options_.tls;
   if (!std::exchange(has_input_, true) && tls != nullptr && net::begins_tls(bytes)) {
+    caller_.uses_tls = true;
     if (!net::TlsFilter::take_over(*stream_, tls, bytes)) {
       server_.forget(*this);
     }
@@ -112,9 +114,9 @@ bool AdminServer::Connection::answer_next() {
     return true;
   }
   const http::Request& request = outcome.value();
-  send(server_.answer(request, peer_, stream_->is_tls()), {.keep_alive = request.keep_alive,
-                                                           .is_http10 = request.is_http10,
-                                                           .is_head = request.method == "HEAD"});
+  send(server_.answer(request, caller_), {.keep_alive = request.keep_alive,
+                                          .is_http10 = request.is_http10,
+                                          .is_head = request.method == "HEAD"});
   input_.erase(0, request.size_bytes);
   sent_continue_ = false;
   push_deadline();

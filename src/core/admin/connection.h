@@ -52,7 +52,7 @@ class AdminServer::Connection final : public net::StreamHandler {
 
   AdminServer& server_;
   net::StreamPtr stream_;
-  net::Address peer_;
+  Caller caller_;
   net::Timer deadline_;
   net::Timer poll_timer_;
   std::function<bool(http::Response&)> complete_;  // It is set while the connection is Pending.

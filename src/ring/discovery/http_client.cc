@@ -79,9 +79,17 @@ void HttpClient::connect(const base::Result<net::Resolution>& found) {
   if (exchange.endpoint.has_tls &&
       !exchange.stream->start_tls(transport_.tls, exchange.endpoint.host)) {
     fail({base::ErrorCode::System, "cannot start TLS"});
-    return;
   }
-  exchange.stream->write(exchange.request);
+}
+
+void HttpClient::on_connected() {
+  if (transport_.check_server) {
+    if (const auto checked = transport_.check_server(exchange_->stream->fd()); !checked) {
+      fail(checked.error());
+      return;
+    }
+  }
+  exchange_->stream->write(exchange_->request);
 }
 
 void HttpClient::on_data(std::string_view bytes) {

@@ -30,6 +30,8 @@ struct Transport {
   /// A number that selects one of a host's IP addresses. The owner changes it after a failure, so
   /// that a retry may use another address.
   std::uint64_t address_choice = 0;
+  /// If set, this receives each connected socket before the request is sent, and may refuse it.
+  std::function<base::Result<void>(int fd)> check_server{};
 };
 
 /// Composes a POST if there is a `body`, and otherwise a GET. `fields` are header lines, each
@@ -73,6 +75,7 @@ class HttpClient final : private net::StreamHandler {
 
   void look_up();
   void connect(const base::Result<net::Resolution>& found);
+  void on_connected() override;
   void on_data(std::string_view bytes) override;
   void on_end() override;
   void on_closed(int error) override;

@@ -218,8 +218,10 @@ base::Result<std::unique_ptr<admin::AdminServer>> open_ring_console(
   if (!address) {
     return base::Error(address.error().code(), "stats_listen: " + address.error().text());
   }
-  auto opened =
-      admin::AdminServer::open(loop, admin::AdminOptions{.listen = *address, .log = &log});
+  auto opened = admin::AdminServer::open(
+      loop,
+      admin::AdminOptions{
+          .listen = *address, .role = admin::Role::Console, .host_name = place.host, .log = &log});
   if (!opened) {
     return base::Error(opened.error().code(), "stats_listen: " + opened.error().text());
   }

@@ -2,7 +2,8 @@
 //
 // The paths and bodies are Dynomite's, but the responses follow the HTTP standard. /info reports 0
 // for each value that kvferry does not count. Dynomite's tools send changes as GET requests, which
-// any web page could trigger, so the console refuses changes that come from a browser.
+// any web page could trigger, so the console refuses changes that come from a browser. If the node
+// has an admin token, they need it too.
 //
 // Source: The paths follow the HTTP port of Netflix Dynomite.
 // Threads: Only the control thread uses this code.

@@ -117,6 +117,7 @@ base::Result<void> RingService::prepare(const ring::NodeConfig& node) {
   convergence_ = std::move(hub).value();
   node_ = std::move(made).value();
   console_ = std::move(console).value();
+  console_guard_ = std::make_unique<ring::ConsoleGuard>(*console_);
   return {};
 }
 
@@ -134,8 +135,8 @@ base::Result<std::shared_ptr<convergence::Hub>> RingService::open_convergence(
 }
 
 void RingService::commit(const ring::NodeConfig& node, LoadedFiles files,
-                         admin::DataAccess access) {
-  console_->set_data_access(std::move(access));
+                         ring::ConsoleProtection protection) {
+  console_guard_->apply(std::move(protection));
   files_ = std::move(files);
   changed_file_.clear();
   if (std::exchange(has_joined_, true)) {

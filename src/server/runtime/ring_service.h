@@ -21,6 +21,7 @@
 #include "ring/managed/managed_server.h"
 #include "ring/node/availability.h"
 #include "ring/node/backup_record.h"
+#include "ring/node/console_guard.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/node_keeper.h"
 #include "ring/service/hub.h"
@@ -66,8 +67,9 @@ class RingService final : private ring::ConvergenceControl {
   /// After an error nothing has changed; after a success the caller must call commit().
   base::Result<void> prepare(const ring::NodeConfig& node);
   /// The first call joins the ring, and must precede the workers' first listeners. Later calls
-  /// apply a reloaded configuration. `access` guards backups and restores.
-  void commit(const ring::NodeConfig& node, LoadedFiles files = {}, admin::DataAccess access = {});
+  /// apply a reloaded configuration.
+  void commit(const ring::NodeConfig& node, LoadedFiles files = {},
+              ring::ConsoleProtection protection = {});
   /// Leaves the console's listener and the managed server to a successor. The console's connections
   /// stay open.
   void step_down();
@@ -134,6 +136,7 @@ class RingService final : private ring::ConvergenceControl {
   std::unique_ptr<ring::NodeKeeper> node_;
   ring::BackupRecord backups_;
   std::unique_ptr<admin::AdminServer> console_;
+  std::unique_ptr<ring::ConsoleGuard> console_guard_;
   LoadedFiles files_;
   std::string changed_file_;  // As of the last review.
   ring::DiskUse disk_;        // Of the managed server.

@@ -31,6 +31,15 @@ std::string own_host_name() {
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "unknown";
 }
 
+ring::ConsoleProtection console_protection(const config::ProcessOptions& process,
+                                           const AdminEndpoint& admin) {
+  const config::Secret token = process.admin ? process.admin->token : config::Secret();
+  return {.token = admin.token(),
+          .token_path = token.kind == config::Secret::Kind::File ? token.text : "",
+          .tls = admin.tls(),
+          .has_passwords = !process.users.empty() || !process.acl_file.empty()};
+}
+
 /// Each request reads the current state of `model`, `pools` and `ring`.
 void add_topology_routes(admin::AdminServer& server, const config::Model& model,
                          const PoolSet& pools, const RingService& ring) {
@@ -480,8 +489,7 @@ base::Result<void> Server::apply(Configuration next) {
   auto_reload_.configure(process);
   if (running_.node) {
     ring_.commit(*running_.node, LoadedFiles(running_, *control_.tls),
-                 {.token = admin_.token(),
-                  .has_passwords = !process.users.empty() || !process.acl_file.empty()});
+                 console_protection(process, admin_));
   }
   plans_.publish();
   pools_.start();

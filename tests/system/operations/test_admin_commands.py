@@ -12,8 +12,8 @@ BROWSERS = [
     {"Referer": "http://other.example/"},
     {"Origin": "http://other.example"},
     {"Sec-Fetch-Site": "same-origin"},
-    {"Host": "other.example", "User-Agent": "Mozilla/5.0"},
-    {"Host": "other.example", "User-Agent": "curl/8.0", "Accept-Language": ""},
+    {"User-Agent": "Mozilla/5.0"},
+    {"User-Agent": "curl/8.0", "Accept-Language": ""},
 ]
 TOOLS = [{}, {"User-Agent": "curl/8.0"}, {"User-Agent": "Apache-HttpClient/4.5"},
          {"User-Agent": "Mozilla/5.0 (Windows NT 10.0; en-US) WindowsPowerShell/5.1"},

@@ -42,7 +42,7 @@ def admin(kvferry, tmp_path):
 def test_only_the_probes_answer_in_plain_http(admin):
     for path in ("/healthz", "/readyz"):
         assert [admin.ask(path, token="", authority=each)[0] for each in (None, admin.authority)] == [200, 200]
-    for method, path in (("GET", "/metrics"), ("GET", "/"), ("GET", "/main.js"), ("POST", "/reload")):
+    for method, path in (("GET", "/metrics"), ("GET", "/"), ("GET", "/dashboard/main.js"), ("POST", "/reload")):
         status, text = admin.ask(path, method)
         assert status == 403 and "https://" in text
     status, metrics = admin.ask("/metrics", authority=admin.authority)

@@ -192,7 +192,7 @@ def test_a_kept_listener_becomes_what_the_file_says(memcached, kvferry):
         assert client.ask_line(storage("set", "k", b"x" * (2 << 20))).startswith(b"SERVER_ERROR ")
         client.ask(b"get k\r\n", b"END\r\n")
     with Wire(admin) as scraper:
-        scraper.send(b"GET /metrics HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+        scraper.send(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         metrics = scraper.receive_all()
     assert b"listener=" in metrics and b'listener="before"' not in metrics
 

@@ -67,7 +67,7 @@ def test_failover_when_a_server_dies_under_load(kvferry, memcached, wire):
         first.start()
     assert_clean(run_load_during(outage, port, seconds=2, op="get", **LOAD))
     with Wire(admin) as http:
-        http.send(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        http.send(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         metrics = http.receive_all().decode()
     counted = re.search(r'^kvferry_route_events_total\{name="front/default"\} (\d+)$', metrics, re.MULTILINE)
     assert counted and int(counted.group(1)) > 0, metrics[-2000:]

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "config/syntax/address_text.h"
-#include "config/syntax/secret.h"
 #include "core/base/printable.h"
 #include "ring/node/convergence_json.h"
 #include "server/cli/backup/ring_backup.h"
@@ -25,8 +24,8 @@ struct TransferRequest {
   bool is_restore = false;
   bool is_forced = false;
   config::Endpoint address{};
-  std::vector<std::string> token_files{};  // The last one counts.
-  RestoreOptions options{};                // A backup uses only the path.
+  ConsoleFlags console{};
+  RestoreOptions options{};  // A backup uses only the path.
 };
 
 /// Returns the mistake in the operands, or an empty text.
@@ -70,8 +69,7 @@ std::string read_transfer_operands(std::vector<std::string> operands, TransferRe
 /// The options point into `request`.
 Subcommand transfer_command(const std::string& verb, TransferRequest& request) {
   request.is_restore = verb == "restore";
-  Subcommand command{
-      "ring " + verb, std::string(kRingBackupUsage), {{"--token-file", &request.token_files}}};
+  Subcommand command{"ring " + verb, std::string(kRingBackupUsage), request.console.options()};
   if (request.is_restore) {
     command.options.push_back({"--replace", &request.options.may_replace});
     command.options.push_back({"--check", &request.options.only_checks});
@@ -88,13 +86,11 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
     fmt::print(stderr, "kvferry ring {}: {}\n", verb, base::terminal_safe(reason));
     return exit_status;
   };
-  const auto token = config::read_secret(
-      request.token_files.empty() ? config::Secret()
-                                  : config::parse_secret("file:" + request.token_files.back()));
-  if (!token) {
-    return give_up(kExitUsage, "--token-file: " + token.error().text());
+  const auto credentials = request.console.read();
+  if (!credentials) {
+    return give_up(kExitUsage, credentials.error().text());
   }
-  const auto console = ConsoleClient::open(request.address);
+  const auto console = ConsoleClient::open(request.address, *credentials);
   if (!console) {
     return give_up(kExitTransferWithoutNode, console.error().text());
   }
@@ -104,7 +100,7 @@ int run_transfer(std::string_view verb, const TransferRequest& request) {
     return give_up(kExitTransferWithoutNode,
                    status ? std::string(ring::kConvergenceOffText) : status.error().text());
   }
-  RingClient client(**console, request.address.to_string(), *token);
+  RingClient client(**console, request.address.to_string());
   const auto done =
       request.is_restore
           ? restore_ring(client, request.options, report->ring_id, line)

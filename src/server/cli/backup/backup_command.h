@@ -10,13 +10,15 @@
 namespace kvferry::cli {
 
 inline constexpr std::string_view kRingBackupUsage =
-    "usage: kvferry ring backup [--token-file FILE] [--force] [ADDRESS] FILE\n"
-    "       kvferry ring restore [--token-file FILE] [--replace | --check] [ADDRESS] SOURCE\n"
+    "usage: kvferry ring backup [OPTION]... [--force] [ADDRESS] FILE\n"
+    "       kvferry ring restore [OPTION]... [--replace | --check] [ADDRESS] SOURCE\n"
     "Copies the data of a running ring. ADDRESS is the console of a node (127.0.0.1:22222).\n"
     "  backup        writes all keys and function libraries to FILE on this machine\n"
     "  restore       checks SOURCE, and then writes it to the ring; SOURCE is a backup,\n"
     "                or a running server: redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]\n"
-    "  --token-file  a file with the node's admin token\n"
+    "  --token-file FILE\n"
+    "                has the node's admin token; on the node's host, root and its user need none\n"
+    "  --cacert FILE connects with TLS, and trusts the authority in FILE\n"
     "  --force       also backs up a ring without a majority; the last writes may be missing\n"
     "  --replace     accepts a ring that has keys, and overwrites those of the same name\n"
     "  --check       only checks that SOURCE is intact and fits the ring\n"

@@ -17,24 +17,19 @@ constexpr base::Millis kTransferTimeout = ring::kBackupAnswerTimeMax + base::Sec
 
 }  // namespace
 
-RingClient::RingClient(ConsoleClient& console, std::string address, const std::string& token)
-    : console_(console),
-      address_(std::move(address)),
-      fields_(token.empty() ? "" : "Authorization: Bearer " + token + "\r\n") {}
+RingClient::RingClient(ConsoleClient& console, std::string address)
+    : console_(console), address_(std::move(address)) {}
 
 template <typename Reply>
 base::Result<Reply> RingClient::call(const char* path, std::string_view body) {
   const auto response =
-      console_.post(path, fields_, body, convergence::kBackupMessageBytesMax, kTransferTimeout);
+      console_.request(path, body, convergence::kBackupMessageBytesMax, kTransferTimeout);
   if (Reply reply; response && convergence::decode(*response, reply)) {
     return reply;
   }
   std::string cause = response ? "" : response.error().text();
   if (response || cause.starts_with("status 404")) {
     cause = "this is no node with backups; run the same release of kvferry on all nodes and here";
-  } else if (cause.starts_with("status 401")) {
-    cause = fields_.empty() ? "the node needs its admin token; pass it with --token-file"
-                            : "the token is not this node's admin token";
   } else if (response.error().code() != base::ErrorCode::Refused) {
     cause += "; check that the node is running";
   }
@@ -56,7 +51,7 @@ base::Result<convergence::ExportReply> RingClient::read(const convergence::Expor
 
 void RingClient::report_backup() {
   static_cast<void>(
-      console_.post(ring::kBackupDonePath, fields_, "{}", http::kBodyBytesMax, kTransferTimeout));
+      console_.request(ring::kBackupDonePath, "{}", http::kBodyBytesMax, kTransferTimeout));
 }
 
 base::Result<convergence::ImportReply> RingClient::write_parts(convergence::Import::Kind kind,

@@ -20,8 +20,8 @@ inline constexpr base::Millis kTransferRetryPause{500};
 
 class RingClient {
  public:
-  /// `console` must outlive the client. `token` is the node's admin token, or empty.
-  RingClient(ConsoleClient& console, std::string address, const std::string& token);
+  /// `console` must outlive the client.
+  RingClient(ConsoleClient& console, std::string address);
 
   base::Result<convergence::RingProfile> profile();
   base::Result<convergence::ExportReply> read(const convergence::Export& request);
@@ -39,7 +39,6 @@ class RingClient {
 
   ConsoleClient& console_;
   std::string address_;
-  std::string fields_;
   std::random_device random_;
 };
 

@@ -4,7 +4,10 @@
 #include <fmt/format.h>
 #include <string_view>
 #include <utility>
+#include <variant>
 
+#include "core/net/tls_context.h"
+#include "ring/node/console_guard.h"
 #include "ring/node/convergence_console.h"
 #include "ring/node/convergence_json.h"
 
@@ -51,12 +54,39 @@ std::string_view first_line_after(std::string_view text, std::string_view prefix
   return text.substr(0, text.find_first_of("\r\n"));
 }
 
+bool demands_token(const base::Result<std::string>& response) {
+  return !response && response.error().text().starts_with("status 401");
+}
+
 }  // namespace
+
+base::Result<ConsoleCredentials> ConsoleFlags::read() const {
+  ConsoleCredentials credentials;
+  if (!token_files.empty()) {
+    auto token = AdminToken::read(token_files.back());
+    if (!token) {
+      return base::Error(token.error().code(), "--token-file: " + token.error().text());
+    }
+    credentials.token = std::move(token).value();
+  }
+  if (!ca_file.empty()) {
+    auto opened = net::TlsContext::open(
+        {.role = net::TlsRole::Client, .ca = ca_file, .verify = net::TlsVerify::Full}, "console",
+        nullptr);
+    if (const auto* const problem = std::get_if<net::TlsProblem>(&opened)) {
+      return base::Error(base::ErrorCode::InvalidInput, "--cacert: " + problem->text);
+    }
+    credentials.tls = std::get<net::TlsContextPtr>(std::move(opened));
+  }
+  return credentials;
+}
 
 ConsoleClient::ConsoleClient(config::Endpoint address) : address_(std::move(address)) {}
 
-base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::Endpoint& address) {
+base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::Endpoint& address,
+                                                                 ConsoleCredentials credentials) {
   std::unique_ptr<ConsoleClient> client(new ConsoleClient(address));
+  client->token_ = std::move(credentials.token);
   auto loop = net::Loop::open({.io = net::Io::Epoll}, client->budget_);
   if (!loop) {
     return std::move(loop).error();
@@ -69,23 +99,55 @@ base::Result<std::unique_ptr<ConsoleClient>> ConsoleClient::open(const config::E
   client->transport_ =
       std::make_unique<ring::Transport>(ring::Transport{.loop = *client->loop_,
                                                         .resolver = std::move(resolver).value(),
-                                                        .tls = nullptr,
+                                                        .tls = std::move(credentials.tls),
                                                         .timeout = kConsoleTimeout});
   return client;
 }
 
-base::Result<std::string> ConsoleClient::exchange(const std::string& path, std::string_view body) {
-  return post(path, {}, body, kReportBytesMax, kConsoleTimeout);
+base::Result<std::string> ConsoleClient::get_without_token(const std::string& path) {
+  return exchange(path, {}, nullptr, kReportBytesMax, kConsoleTimeout);
 }
 
-base::Result<std::string> ConsoleClient::post(const std::string& path, std::string_view fields,
-                                              std::string_view body, std::size_t bytes_max,
-                                              base::Millis timeout) {
+base::Result<std::string> ConsoleClient::request(const std::string& path, std::string_view body,
+                                                 std::size_t bytes_max, base::Millis timeout) {
+  auto response =
+      exchange(path, body, is_token_demanded_ && token_ ? &*token_ : nullptr, bytes_max, timeout);
+  if (!demands_token(response)) {
+    return response;
+  }
+  is_token_demanded_ = true;
+  if (!token_ || !token_->is_named()) {
+    const auto list = get_without_token(ring::kTokenFilesPath);
+    token_ = AdminToken::find(list ? *list : std::string());
+  }
+  if (!token_) {
+    return base::Error(base::ErrorCode::Refused,
+                       "the node needs its admin token; run this command on its host as root or "
+                       "as its user, or pass the token with --token-file");
+  }
+  response = exchange(path, body, &*token_, bytes_max, timeout);
+  if (demands_token(response)) {
+    return base::Error(
+        base::ErrorCode::Refused,
+        "the token is not this node's admin token; reload the node if its file is new");
+  }
+  return response;
+}
+
+base::Result<std::string> ConsoleClient::exchange(const std::string& path, std::string_view body,
+                                                  const AdminToken* token, std::size_t bytes_max,
+                                                  base::Millis timeout) {
   transport_->timeout = timeout;
+  // Each connection is checked, because the port may change hands between two requests.
+  transport_->check_server = [token](int fd) {
+    return token == nullptr ? base::Result<void>() : token->check_receiver(fd);
+  };
+  const std::string fields = token == nullptr ? "" : token->field();
   const config::Endpoint host =
       address_.is_unix() ? config::Endpoint{.host = "localhost", .port = 80, .path = {}, .mode = {}}
                          : address_;
-  const ring::SeedEndpoint endpoint{.host = host.host, .port = host.port};
+  const ring::SeedEndpoint endpoint{
+      .host = host.host, .port = host.port, .has_tls = transport_->tls != nullptr};
   base::Result<std::string> outcome = std::string();
   ring::HttpClient client(*transport_, bytes_max);
   client.send(endpoint, ring::compose_request(endpoint, path, fields, body),
@@ -108,14 +170,23 @@ base::Result<ConsoleClient::Status> ConsoleClient::status() {
   constexpr std::string_view kCheckVersion =
       "check that this is the stats_listen of a ring node, and that the node runs this version "
       "of kvferry";
-  auto body = exchange(ring::kConvergencePath, {});
+  auto body = request(ring::kConvergencePath, {}, kReportBytesMax, kConsoleTimeout);
   is_known_console_ = is_known_console_ || body.has_value();
   if (!is_known_console_ && body.error().code() == base::ErrorCode::Refused &&
-      exchange("/healthz", {}) && !exchange("/ping", {})) {
+      get_without_token("/healthz") && !get_without_token("/ping")) {
     return base::Error(base::ErrorCode::Refused,
                        fmt::format("{} is an admin port; give the node's console, which is its "
                                    "stats_listen, by default {}",
                                    address_.to_string(), kDefaultConsoleAddress));
+  }
+  if (!body && body.error().code() == base::ErrorCode::Refused &&
+      (is_token_demanded_ || body.error().text().starts_with("status 403"))) {
+    return base::Error(base::ErrorCode::Refused, address_.to_string() + ": " + body.error().text());
+  }
+  if (!is_known_console_ && transport_->tls != nullptr) {
+    return failure(body.error(),
+                   "check that the node runs with `tls` under `admin`, and that its certificate "
+                   "has this name and the authority of --cacert");
   }
   const bool is_remote = !address_.is_unix() && !address_.host.starts_with("127.") &&
                          address_.host != "localhost" && address_.host != "::1";
@@ -139,7 +210,7 @@ base::Result<ConsoleClient::Status> ConsoleClient::status() {
 }
 
 base::Result<void> ConsoleClient::send(const convergence::OperatorCommand& command) {
-  const auto body = exchange(ring::path_of(command), "{}");
+  const auto body = request(ring::path_of(command), "{}", kReportBytesMax, kConsoleTimeout);
   if (body) {
     return {};
   }

@@ -1,5 +1,7 @@
 // ConsoleClient: blocking requests to the console of a running ring node (its stats_listen).
 //
+// A request carries the admin token only after the node has asked for it.
+//
 // Errors:  each names the address and what to do.
 // Threads: one.
 #pragma once
@@ -8,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "config/model.h"
 #include "core/base/memory_budget.h"
@@ -15,10 +18,28 @@
 #include "core/net/loop.h"
 #include "ring/discovery/http_client.h"
 #include "ring/model/report.h"
+#include "server/cli/ring/admin_token.h"
+#include "server/cli/subcommand.h"
 
 namespace kvferry::cli {
 
 inline constexpr std::string_view kDefaultConsoleAddress = "127.0.0.1:22222";
+
+struct ConsoleCredentials {
+  std::optional<AdminToken> token{};  // If unset, the client looks for the node's.
+  net::TlsContextPtr tls{};           // Null for plain HTTP.
+};
+
+/// The options of the commands that may need the admin token.
+struct ConsoleFlags {
+  /// The options point into this object.
+  std::vector<Option> options() { return {{"--token-file", &token_files}, {"--cacert", &ca_file}}; }
+  /// Reads the files. An error names the option.
+  base::Result<ConsoleCredentials> read() const;
+
+  std::vector<std::string> token_files{};  // The last one counts.
+  std::string ca_file{};
+};
 
 class ConsoleClient {
  public:
@@ -28,7 +49,8 @@ class ConsoleClient {
   };
 
   /// Prepares a client. It does not contact the node yet.
-  static base::Result<std::unique_ptr<ConsoleClient>> open(const config::Endpoint& address);
+  static base::Result<std::unique_ptr<ConsoleClient>> open(const config::Endpoint& address,
+                                                           ConsoleCredentials credentials);
 
   /// Fetches the node's report, and blocks until it has arrived or the request has failed.
   base::Result<Status> status();
@@ -36,18 +58,22 @@ class ConsoleClient {
   /// node may or may not have received it.
   base::Result<void> send(const convergence::OperatorCommand& command);
 
-  /// Posts `body` with the header lines `fields`, and returns a response of up to `bytes_max`.
+  /// Posts `body`, or sends a GET if it is empty. Returns a response of up to `bytes_max`.
   /// The error has only the cause, and the code Refused for a status other than 200.
-  base::Result<std::string> post(const std::string& path, std::string_view fields,
-                                 std::string_view body, std::size_t bytes_max,
-                                 base::Millis timeout);
+  base::Result<std::string> request(const std::string& path, std::string_view body,
+                                    std::size_t bytes_max, base::Millis timeout);
 
  private:
   explicit ConsoleClient(config::Endpoint address);
-  /// Sends a POST if there is a body, and otherwise a GET.
-  base::Result<std::string> exchange(const std::string& path, std::string_view body);
+  base::Result<std::string> get_without_token(const std::string& path);
+  /// `token` may be null.
+  base::Result<std::string> exchange(const std::string& path, std::string_view body,
+                                     const AdminToken* token, std::size_t bytes_max,
+                                     base::Millis timeout);
 
   config::Endpoint address_;
+  std::optional<AdminToken> token_;
+  bool is_token_demanded_ = false;
   bool is_known_console_ = false;
   base::MemoryBudget budget_{0};
   std::unique_ptr<net::Loop> loop_;

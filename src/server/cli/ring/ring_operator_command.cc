@@ -315,10 +315,15 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
   if (stat(arguments.front().c_str(), &file) != 0) {
     return true;
   }
-  const auto next = std::find_if(arguments.begin() + 1, arguments.end(), [](const auto& word) {
-    return word != "--json" && word != "--no-wait" && word != "--force" && word != "--check";
-  });
-  return next != arguments.end() && is_node_address(*next);
+  for (std::size_t i = 1; i < arguments.size(); ++i) {
+    const std::string& word = arguments[i];
+    if (word == "--token-file" || word == "--cacert") {
+      ++i;
+    } else if (word != "--json" && word != "--no-wait" && word != "--force" && word != "--check") {
+      return is_node_address(word);
+    }
+  }
+  return false;
 }
 
 std::string_view suggest_ring_verb(std::string_view word) {
@@ -334,7 +339,9 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   KVF_CHECK(verb != nullptr);
   NodeRequest request{.verb = verb->word};
   bool is_forced = false;
-  Subcommand command{fmt::format("ring {}", verb->word), std::string(kRingOperatorUsage)};
+  ConsoleFlags flags;
+  Subcommand command{fmt::format("ring {}", verb->word), std::string(kRingOperatorUsage),
+                     flags.options()};
   command.options.push_back(verb->kind ? Option{"--no-wait", &request.returns_at_once}
                                        : Option{"--json", &request.prints_json});
   std::string wait = "0";
@@ -359,7 +366,11 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
     return command.refuse(read.error().text());
   }
-  const auto client = ConsoleClient::open(request.address);
+  const auto credentials = flags.read();
+  if (!credentials) {
+    return command.refuse(credentials.error().text());
+  }
+  const auto client = ConsoleClient::open(request.address, *credentials);
   if (!client) {
     fmt::print(stderr, "kvferry ring {}: {}\n", verb->word, client.error().text());
     return kExitNoReport;

@@ -39,6 +39,11 @@ inline constexpr std::string_view kRingOperatorUsage =
     "  --wait     makes status wait up to SECONDS for the node to start and the ring to be "
     "healthy\n"
     "  --no-wait  returns once the node has accepted the command, without showing progress\n"
+    "On the node's host, status needs no admin token, and the other commands find it by "
+    "themselves\n"
+    "for each account that can read the node's files. Elsewhere, use these options:\n"
+    "  --token-file FILE  has the admin token\n"
+    "  --cacert FILE      connects with TLS, and trusts the authority in FILE\n"
     "Exit status: 0 healthy or finished, 1 unhealthy or refused, 2 usage, 3 no report from the "
     "node.\n";
 

@@ -64,6 +64,7 @@ base::Result<void> AdminEndpoint::open(const config::Endpoint& endpoint, const S
   }
   auto opened = admin::AdminServer::open(
       *control_.loop, admin::AdminOptions{.listen = *address,
+                                          .host_name = endpoint.host,
                                           .token = secrets.token,
                                           .tls = secrets.tls,
                                           .log = control_.log.get(),

@@ -53,6 +53,8 @@ class AdminEndpoint {
   void stop_listening();
   /// Returns an empty text if no token is configured.
   std::string token() const { return server_ == nullptr ? "" : server_->token(); }
+  /// Returns null without TLS.
+  net::TlsContextPtr tls() const { return server_ == nullptr ? nullptr : server_->tls(); }
   /// Makes /healthz return 503.
   void set_draining();
   /// Destroys replaced servers. prepare() cannot, because their handler may be its caller.

@@ -50,8 +50,8 @@ class AdminServerTest : public net::LoopTest {
                   const std::string& body = "") {
     const std::string length =
         body.empty() ? "" : "Content-Length: " + std::to_string(body.size()) + "\r\n";
-    return talk(line + " HTTP/1.1\r\nHost: admin.test:1\r\nConnection: close\r\n" + fields +
-                length + "\r\n" + body);
+    return talk(line + " HTTP/1.1\r\nHost: localhost:1\r\nConnection: close\r\n" + fields + length +
+                "\r\n" + body);
   }
 
   std::unique_ptr<AdminServer> server_;
@@ -137,11 +137,11 @@ TEST_P(AdminServerTest, OtherMethodsAreToldWhatIsAllowed) {
 
 TEST_P(AdminServerTest, BrokenRequestsAreAnsweredOnceAndClosed) {
   start();
-  const std::string page = talk("stats\r\nGET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
+  const std::string page = talk("stats\r\nGET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(page.starts_with("HTTP/1.1 400 Bad Request\r\n"));
   EXPECT_NE(page.find("\r\nConnection: close\r\n"), std::string::npos);
   EXPECT_EQ(count_of(page, "\r\nContent-Length: "), 1U);
-  EXPECT_TRUE(talk("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1048577\r\n\r\n")
+  EXPECT_TRUE(talk("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1048577\r\n\r\n")
                   .starts_with("HTTP/1.1 413 "));
 }
 
@@ -182,9 +182,9 @@ TEST_P(AdminServerTest, ActionsFromBrowsersAreRefused) {
 TEST_P(AdminServerTest, PipelinedRequestsAreAnsweredInOrder) {
   start();
   const std::string page = talk(
-      "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\nGET /no HTTP/1.1\r\nHost: x\r\n\r\n"
-      "GET /healthz HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-      "GET /late HTTP/1.1\r\nHost: x\r\n\r\n");
+      "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\nGET /no HTTP/1.1\r\nHost: localhost\r\n\r\n"
+      "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+      "GET /late HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_EQ(count_of(page, "HTTP/1.1 200 OK"), 2U);
   EXPECT_EQ(count_of(page, "HTTP/1.1 404 Not Found"), 1U);
   EXPECT_LT(page.find("HTTP/1.1 200"), page.find("HTTP/1.1 404"));
@@ -198,7 +198,7 @@ TEST_P(AdminServerTest, BodiesAreAskedForWhenTheClientWaits) {
   Recorder client;
   connect(client, server_->address());
   client.stream->write(
-      "POST /size HTTP/1.1\r\nHost: x\r\nConnection: close\r\nExpect: 100-continue\r\n"
+      "POST /size HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nExpect: 100-continue\r\n"
       "Content-Length: 3\r\n\r\n");
   ASSERT_TRUE(run_until([&] { return client.data == http::kContinue; }));
   client.stream->write("a");
@@ -218,7 +218,7 @@ TEST_P(AdminServerTest, ClientsThatDoNotReadAreNotReadEither) {
   constexpr int kRequests = 20;
   std::string requests;
   for (int i = 0; i < kRequests; ++i) {
-    requests += "GET /big HTTP/1.1\r\nHost: x\r\n" +
+    requests += "GET /big HTTP/1.1\r\nHost: localhost\r\n" +
                 std::string(i + 1 == kRequests ? "Connection: close\r\n" : "") + "\r\n";
   }
   Recorder client;
@@ -243,7 +243,8 @@ TEST_P(AdminServerTest, HalfClosedClientsGetTheirAnswers) {
   const net::Address& address = server_->address();
   ASSERT_EQ(::connect(client, address.get(), address.size()), 0);
   const std::string_view requests =
-      "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\nGET /healthz HTTP/1.1\r\nHost: x\r\n\r\n";
+      "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\nGET /healthz HTTP/1.1\r\nHost: "
+      "localhost\r\n\r\n";
   ASSERT_EQ(send(client, requests.data(), requests.size(), 0),
             static_cast<ssize_t>(requests.size()));
   ASSERT_EQ(shutdown(client, SHUT_WR), 0);
@@ -269,7 +270,7 @@ TEST_P(AdminServerTest, AtItsLimitClosesTheConnectionThatHasBeenIdleLongest) {
   ASSERT_TRUE(run_until([&] { return server_->connections() == 1; }));
   connect(second, server_->address());
   ASSERT_TRUE(run_until([&] { return server_->connections() == 2; }));
-  first.stream->write("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n");
+  first.stream->write("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
   ASSERT_TRUE(run_until([&] { return first.data.ends_with("ok\n"); }));
   EXPECT_TRUE(ask("GET /healthz").ends_with("ok\n"));
   EXPECT_TRUE(run_until([&] { return second.ends + second.closes > 0; }));
@@ -289,7 +290,7 @@ TEST_P(AdminServerTest, AtItsLimitKeepsAConnectionWhoseCommandIsRunning) {
   });
   Recorder waiting;
   connect(waiting, server_->address());
-  waiting.stream->write("POST /slow HTTP/1.1\r\nHost: a\r\n\r\n");
+  waiting.stream->write("POST /slow HTTP/1.1\r\nHost: localhost\r\n\r\n");
   ASSERT_TRUE(run_until([&] { return has_started; }));
   EXPECT_EQ(ask("GET /healthz"), "");
   is_done = true;
@@ -387,8 +388,8 @@ TEST_P(AdminServerTest, APendingResponseDelaysOnlyItsOwnConnection) {
   Recorder client;
   connect(client, server_->address());
   client.stream->write(
-      "GET /slow HTTP/1.1\r\nHost: a\r\n\r\n"
-      "GET /healthz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+      "GET /slow HTTP/1.1\r\nHost: localhost\r\n\r\n"
+      "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
   ASSERT_TRUE(run_until([&] { return is_asked; }));
   EXPECT_TRUE(ask("GET /healthz").ends_with("ok\n"));
   EXPECT_EQ(client.data, "");

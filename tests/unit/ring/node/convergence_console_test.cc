@@ -44,7 +44,7 @@ class ConvergenceConsoleTest : public net::LoopTest {
   std::string ask(const std::string& line, const std::string& fields = "") {
     net::Recorder client;
     connect(client, server_->address());
-    client.stream->write(line + " HTTP/1.1\r\nHost: node.test\r\nConnection: close\r\n" + fields +
+    client.stream->write(line + " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n" + fields +
                          "\r\n");
     EXPECT_TRUE(run_until([&] { return client.ends + client.closes > 0; }));
     return client.data;
