@@ -58,4 +58,4 @@ foreach(document README.md CHANGELOG.md CONTRIBUTING.md LICENSE SECURITY.md benc
 endforeach()
 install(DIRECTORY "${root}/docs" "${root}/examples" TYPE DOC PATTERN demo EXCLUDE PATTERN trial EXCLUDE)
 install(PROGRAMS "${root}/examples/ring/demo" "${root}/examples/ring/trial" DESTINATION "${CMAKE_INSTALL_DOCDIR}/examples/ring")
-install(DIRECTORY container helm kubernetes DESTINATION "${CMAKE_INSTALL_DOCDIR}/packaging" PATTERN .env EXCLUDE)
+install(DIRECTORY container helm kubernetes DESTINATION "${CMAKE_INSTALL_DOCDIR}/packaging" PATTERN .env EXCLUDE PATTERN peer-tls EXCLUDE)

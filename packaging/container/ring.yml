@@ -25,5 +25,8 @@ ring:
   convergence: on
   read_consistency: DC_QUORUM
   write_consistency: DC_QUORUM
+  peer_tls_cert: /run/secrets/peer-cert
+  peer_tls_key: /run/secrets/peer-key
+  peer_tls_ca: /run/secrets/peer-cert  # The certificate is its own authority.
   hint_dir: /var/lib/kvferry/hints
   managed: /var/lib/kvferry/data

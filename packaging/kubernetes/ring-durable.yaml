@@ -36,6 +36,10 @@ data:
       convergence: on
       read_consistency: DC_QUORUM
       write_consistency: DC_QUORUM
+      peer_tls_cert: /peer-tls/tls.crt
+      peer_tls_key: /peer-tls/tls.key
+      peer_tls_ca: /peer-tls/tls.crt
+      # peer_tls_stage: accept  # Pods that run without TLS need three rollouts: with accept, with connect, and without this line.
       hint_dir: /data/hints
       durable: /data/store
 ---
@@ -133,10 +137,16 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           volumeMounts:
             - {name: config, mountPath: /config, readOnly: true}
+            - {name: peer-tls, mountPath: /peer-tls, readOnly: true}
             - {name: data, mountPath: /data}
       volumes:
         - name: config
           configMap: {name: kvferry-ring}
+        # The nodes admit only each other, by this certificate, which is its own authority:
+        # openssl req -x509 -newkey rsa:2048 -nodes -days 7305 -subj /CN=kvferry-ring -keyout peer.key -out peer.crt
+        # kubectl create secret tls kvferry-peer-tls --cert=peer.crt --key=peer.key
+        - name: peer-tls
+          secret: {secretName: kvferry-peer-tls}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -153,7 +163,7 @@ spec:
   selector:
     matchLabels: {app: kvferry}
 ---
-# The peer port has no password, so only the ring's own pods may reach it.
+# Only the ring's own pods need the peer port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -31,9 +31,9 @@ class Cluster:
         self.names = ResolverFiles(folder)
         if refusal := namespaces.refusal() or self.names.refusal():
             pytest.skip(f"no namespaces can be made here ({refusal})")
-        network = namespaces.Network(4)
-        cleanup.add(network.close)
-        self.hosts = network.hosts
+        self.network = namespaces.Network(4)
+        cleanup.add(self.network.close)
+        self.hosts = self.network.hosts
 
     def publish(self, hosts: dict):
         self.names.hosts.write_text("".join(f"{host.address} {name}.{DOMAIN}\n" for name, host in hosts.items()))

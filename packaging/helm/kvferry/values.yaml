@@ -6,17 +6,23 @@ imagePullSecrets: []
 # Each pod is a rack with one replica of every key. A running ring cannot change this number through the chart.
 replicas: 3
 
-# The name of an existing secret with the keys `password`, for clients, and `admin-token`, for the dashboard, metrics and backups.
+# The name of an existing secret with the keys `password`, for clients, and `admin-token`, for the dashboard, metrics and `kvferry ring`.
 # An optional key `second-password` lets you change the password without errors; see `hasSecondPassword`.
 passwordSecret: ""
 hasSecondPassword: false
 
 tls:
-  # The name of an existing secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. It encrypts the connections between
-  # the pods. Any certificate of its authority is admitted as a node, so dedicate the authority to the ring.
+  # The pods always use TLS with each other. By default, the chart makes an authority for that, which `helm upgrade` keeps. Tools that
+  # only render the chart, such as `helm template` and Argo CD, cannot keep it, and need this value.
+  # It is the name of an existing secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Any certificate of its authority
+  # is admitted as a node, so dedicate the authority to the ring. Pods that already use the chart's authority keep it, and then this
+  # secret serves only `clients`.
   secret: ""
-  # Clients need TLS too. The certificate must then have the names NAME and *.NAME-peers.NAMESPACE.svc.cluster.local.
+  # Clients, the admin server and backups need TLS too. The certificate of `secret` must then have the names NAME and
+  # *.NAME-peers.NAMESPACE.svc.cluster.local.
   clients: false
+  # A ring whose pods run without TLS gets it in three upgrades, with accept, connect and require.
+  peerStage: require
 
 memoryMiB: 2048  # The pod's limit
 maxmemoryPercent: 50  # The server's share of it. The rest is for the node, for rewrites and for copies of large keys.

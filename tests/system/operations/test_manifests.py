@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from support.kvferry import ROOT, program
+from support.manifests import SECRET, Pod, make_peer_secret, manifest
 from support.name_server import NameServer
 from support.pod_cluster import WAIT_SECONDS, Cluster, status_of
 from support.process import wait_for
@@ -18,66 +19,14 @@ from support.redis import RedisWire
 from support.trial_node import init_ring
 from support.wire import Wire
 
-SECRET = "secret"
 RINGS = {"ring.yaml": "memory", "ring-durable.yaml": "durable", "ring-redis.yaml": "redis"}
 # The values of these settings depend on the host.
-HOST_SETTINGS = {"rack", "listen", "sentinel_listen", "primary_listen", "dyn_listen", "hint_dir", "durable", "servers"}
+HOST_SETTINGS = {"rack", "listen", "sentinel_listen", "primary_listen", "dyn_listen", "hint_dir", "durable", "servers",
+                 "peer_tls_cert", "peer_tls_key", "peer_tls_ca"}
 # A manifest lists its seeds itself, and the other two have the right default in one datacenter.
 UNNEEDED_SETTINGS = {"dyn_seed_provider", "dyn_seed_options", "ordering_datacenter", "data_store"}
 # A new hash tag would stop the rolling update of a ring that runs from these files. Hints need a volume.
 OMITTED_SETTINGS = {"ring.yaml": {"hash_tag", "hint_dir"}, "ring-durable.yaml": {"hash_tag"}, "ring-redis.yaml": set()}
-
-
-def manifest(name: str) -> dict:
-    """Maps the kind and name of each object to the object."""
-    objects = yaml.safe_load_all((ROOT / "packaging/kubernetes" / name).read_text())
-    return {(each["kind"], each["metadata"]["name"]): each for each in objects}
-
-
-class Pod:
-    """The containers of a workload that are kvferry or Redis, with the arguments, variables and ConfigMap of its manifest."""
-
-    def __init__(self, cluster: Cluster, host, objects: dict, workload: tuple, name: str):
-        spec = objects[workload]["spec"]["template"]["spec"]
-        self.host = host
-        self.container, = [each for each in spec["containers"] + spec.get("initContainers", []) if each["name"] == "kvferry"]
-        (volume,), (mount, *claimed) = spec["volumes"], self.container["volumeMounts"]
-        claims = objects[workload]["spec"].get("volumeClaimTemplates", [])
-        assert [each["name"] for each in (mount, *claimed)] == [volume["name"], *(each["metadata"]["name"] for each in claims)]
-        folder = cluster.folder / host.address
-        folder.mkdir(exist_ok=True)
-        for file, text in objects["ConfigMap", volume["configMap"]["name"]]["data"].items():
-            for each in claimed:
-                claim = cluster.folder / f"{each['name']}-{name}"
-                claim.mkdir(exist_ok=True)
-                text = text.replace(f" {each['mountPath']}/", f" {claim}/")
-            (folder / file).write_text(text)
-        fields = {"metadata.name": name, "metadata.namespace": "shop", None: SECRET}
-        env = {each["name"]: fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")] for each in self.container["env"]}
-        arguments = [word.replace(mount["mountPath"], str(folder)) for word in self.container["args"]]
-        self.servers = []
-        for server in (each for each in spec.get("initContainers", []) if each["name"] == "redis"):
-            paths = {each["mountPath"]: cluster.folder / f"{each['name']}-{name}" for each in server["volumeMounts"]}
-            self.servers.append(cluster.start(host, [paths.get(word, word) for word in server["command"]]))
-        self.process = cluster.start(host, [program(), *arguments], {"PATH": "/usr/bin:/bin", **env})
-
-    def kill(self):
-        for process in (self.process, *self.servers):
-            process.kill()
-
-    def port(self, name: str) -> int:
-        return next(each["containerPort"] for each in self.container["ports"] if each["name"] == name)
-
-    def passes(self, probe: str) -> bool:
-        assert self.process.is_alive(), self.process.output()
-        request = self.container[probe]["httpGet"]
-        return status_of(self.host, self.port(request["port"]), request["path"]) == 200
-
-    def redis(self, *command, password=SECRET) -> bytes:
-        with self.host.entered(), RedisWire(self.port("redis"), seconds=WAIT_SECONDS) as client:
-            if password:
-                client.command("AUTH", password)
-            return client.command(*command)
 
 
 @pytest.fixture
@@ -124,11 +73,13 @@ def test_the_ring_has_the_settings_of_ring_init_and_passes_a_strict_check(tmp_pa
                 if name not in without}
 
     text = manifest(file)["ConfigMap", "kvferry-ring"]["data"]["kvferry.yml"]
-    init_ring(tmp_path / "ring", "--passwords", "--store", RINGS[file], "10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1")
+    init_ring(tmp_path / "ring", "--passwords", "--tls", "--store", RINGS[file],
+              "10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1")
     written = (tmp_path / "ring/10.0.1.2/kvferry.yml").read_text()
     assert settings(text, {"dyn_seeds"}) == settings(written, UNNEEDED_SETTINGS | OMITTED_SETTINGS[file])
 
     text = re.sub(r"kvferry-(\d)\.kvferry-peers\S+local", r"127.0.1.1\1", text)  # Only a cluster resolves these names.
+    text = text.replace(" /peer-tls/", f" {make_peer_secret(tmp_path, 'kvferry-peer-tls')}/")
     (tmp_path / "pod.yml").write_text(text.replace(" /data/", f" {tmp_path}/"))
     variables = {"POD_NAME": "kvferry-0", "POD_NAMESPACE": "shop", "ADMIN_TOKEN": SECRET, "CLIENT_PASSWORD": SECRET}
     done = subprocess.run([program(), "check", "--strict", tmp_path / "pod.yml"], env=variables, capture_output=True, check=False)

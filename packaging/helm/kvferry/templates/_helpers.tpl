@@ -11,6 +11,26 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ required "set passwordSecret to the name of a secret with the keys password and admin-token" .Values.passwordSecret }}
 {{- end }}
 
+{{/* `helm upgrade --reuse-values` leaves out the defaults that the earlier chart lacked. */}}
+{{- define "kvferry.peerStage" -}}
+{{ .Values.tls.peerStage | default "require" }}
+{{- end }}
+
+{{/* The secret that the installed pods use with each other. It is empty for a new release, and for pods without TLS. */}}
+{{- define "kvferry.installedPeerSecret" -}}
+{{- $secrets := dict }}
+{{- range dig "spec" "template" "spec" "volumes" list (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- $_ := set $secrets .name (dig "secret" "secretName" "" .) }}
+{{- end }}
+{{- get $secrets "peer-tls" | default (get $secrets "tls") }}
+{{- end }}
+
+{{/* The name of the chart's own secret if the pods use that with each other, and otherwise empty. */}}
+{{- define "kvferry.ownPeerSecret" -}}
+{{- $name := printf "%s-peer-authority" .Release.Name }}
+{{- if or (not .Values.tls.secret) (eq $name (include "kvferry.installedPeerSecret" .)) }}{{ $name }}{{ end }}
+{{- end }}
+
 {{/* The domain below which each pod has its own name. */}}
 {{- define "kvferry.domain" -}}
 {{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

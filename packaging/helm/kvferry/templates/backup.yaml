@@ -21,15 +21,22 @@ spec:
           containers:
             - name: kvferry
               image: {{ include "kvferry.image" $ }}
-              args: [ring, backup, --token-file, /secrets/admin-token, "{{ $.Release.Name }}-0.{{ include "kvferry.domain" $ }}:22222", /backups/{{ $name }}.kvb]
+              args: [ring, backup, --token-file, /secrets/admin-token, {{ if $.Values.tls.clients }}--cacert, /tls/ca.crt, {{ end }}"{{ $.Release.Name }}-0.{{ include "kvferry.domain" $ }}:22222", /backups/{{ $name }}.kvb]
               securityContext:
                 {{- include "kvferry.containerSecurity" $ | nindent 16 }}
               volumeMounts:
                 - {name: secrets, mountPath: /secrets, readOnly: true}
                 - {name: backups, mountPath: /backups}
+                {{- if $.Values.tls.clients }}
+                - {name: tls, mountPath: /tls, readOnly: true}
+                {{- end }}
           volumes:
             - name: secrets
               secret: {secretName: {{ include "kvferry.passwordSecret" $ }}}
+            {{- if $.Values.tls.clients }}
+            - name: tls
+              secret: {secretName: {{ $.Values.tls.secret }}, items: [{key: ca.crt, path: ca.crt}]}
+            {{- end }}
             - name: backups
               persistentVolumeClaim: {claimName: {{ $.Values.backup.claim }}}
 {{- end }}

@@ -22,6 +22,9 @@ data:
       admin:
         listen: 0.0.0.0:9115
         token: file:/secrets/admin-token
+        {{- if .Values.tls.clients }}
+        tls: {cert: /tls/tls.crt, key: /tls/tls.key}
+        {{- end }}
       users:
         - "user default on >file:/secrets/password {{ if .Values.hasSecondPassword }}>file:/secrets/second-password {{ end }}allkeys allchannels +@all role=admin"
         {{- range .Values.users }}
@@ -52,10 +55,12 @@ data:
         {{- range .Values.managedConfig }}
         - {{ quote . }}
         {{- end }}
-      {{- if .Values.tls.secret }}
-      peer_tls_cert: /tls/tls.crt
-      peer_tls_key: /tls/tls.key
-      peer_tls_ca: /tls/ca.crt
+      {{- $peerFiles := ternary "/tls" "/peer-tls" (empty (include "kvferry.ownPeerSecret" .)) }}
+      peer_tls_cert: {{ $peerFiles }}/tls.crt
+      peer_tls_key: {{ $peerFiles }}/tls.key
+      peer_tls_ca: {{ $peerFiles }}/ca.crt
+      {{- if ne (include "kvferry.peerStage" .) "require" }}
+      peer_tls_stage: {{ include "kvferry.peerStage" . }}
       {{- end }}
       {{- if .Values.tls.clients }}
       tls:

@@ -12,4 +12,11 @@ spec:
     - port: admin
       authorization:
         credentials: {name: {{ include "kvferry.passwordSecret" . }}, key: admin-token}
+      {{- if .Values.tls.clients }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ .Release.Name }}
+        ca:
+          secret: {name: {{ .Values.tls.secret }}, key: ca.crt}
+      {{- end }}
 {{- end }}

@@ -21,7 +21,7 @@ spec:
   ports:
     - {name: peer, port: 8101}
 ---
-# The peer port and the console have no password, so only the ring's own pods and its backup jobs may reach them.
+# Only the ring's own pods need the peer port, and only its backup jobs need the console.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

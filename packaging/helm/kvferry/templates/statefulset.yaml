@@ -6,6 +6,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
+  annotations:
+    kvferry/peer-tls-stage: {{ include "kvferry.peerStage" . }}
 spec:
   serviceName: {{ .Release.Name }}-peers
   replicas: {{ .Values.replicas }}
@@ -75,6 +77,9 @@ spec:
             {{- if .Values.tls.secret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- if include "kvferry.ownPeerSecret" . }}
+            - {name: peer-tls, mountPath: /peer-tls, readOnly: true}
+            {{- end }}
             - {name: data, mountPath: /data}
             - {name: scratch, mountPath: /tmp}
       volumes:
@@ -85,6 +90,10 @@ spec:
         {{- if .Values.tls.secret }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secret }}}
+        {{- end }}
+        {{- with include "kvferry.ownPeerSecret" . }}
+        - name: peer-tls
+          secret: {secretName: {{ . }}}
         {{- end }}
         - name: scratch  # A reload tries new settings of the server there.
           emptyDir: {}
