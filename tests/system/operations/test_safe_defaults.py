@@ -105,6 +105,7 @@ def test_ring_init_without_options(cluster, site):
     command = f"ssh root@{cluster.hosts[1].address} setpriv --reuid %s --regid %s --clear-groups kvferry ring scrub --no-wait"
     assert "needs its admin token" in site.run("! " + command % (65534, 65534))
     site.run(command % ("kvferry", "kvferry"))
+    site.run(f"ssh root@{cluster.hosts[1].address} 'systemctl enable kvferry-backup.timer && ls /var/lib/kvferry-backup/*.kvb'")
 
 
 @pytest.mark.parametrize("values", [[], ["backup.claim=backups"]], ids=["defaults", "with a public console"])
