@@ -140,6 +140,7 @@ void MembersHost::empty_store() {
 }
 
 void MembersHost::on_list() {
+  node_.context.state.review_unclaimed_keys();
   node_.status_exchange.follow_list();
 }
 

@@ -350,7 +350,8 @@ void mark_as_blocking(const Notice& cause, std::vector<Notice>& notices) {
 }
 
 Obstacle obstacle_of(const Node& node, Condition condition) {
-  if (condition == Condition::StoreDown) {
+  if (condition == Condition::StoreDown ||
+      (condition == Condition::Proposed && node.context.state.is_closed())) {
     return {"the store cannot be used: " + node.context.state.closed_reason()};
   }
   // Report membership problems before own_obstacle(), whose advice to run `ring force` is wrong for

@@ -483,6 +483,9 @@ struct StoreOpening {
   /// the ring's clients deleted all keys, or someone ran FLUSHDB directly on the server. The node
   /// cannot tell which, because a restart erases the count of flushes from the server's statistics.
   bool has_only_records = false;
+  /// A server of the store has keys, but nothing shows that a ring has written them. They may be
+  /// the only copy of another application's data.
+  bool has_unclaimed_keys = false;
 };
 
 class StoreListener {

@@ -512,6 +512,7 @@ class PoolStore final : public NodeStore {
       merged.takes_streams = merged.takes_streams && opening.takes_streams;
       merged.has_records = merged.has_records || opening.has_records;
       merged.has_data = merged.has_data || opening.has_data;
+      merged.has_unclaimed_keys = merged.has_unclaimed_keys || opening.has_unclaimed_keys;
       merged.evicts = merged.evicts || opening.evicts;
       merged.was_bypassed = merged.was_bypassed || opening.was_bypassed;
       merged.has_only_records = merged.has_only_records || opening.has_only_records;

@@ -86,6 +86,9 @@ def test_a_store_that_has_lost_its_versions_does_not_make_the_ring_new(tmp_path)
         for node in (first, second):
             expect_refusal(ring, node)
         ring.start(last)
+        ring.wait_state(first, "store_down")  # Nothing shows any more that its keys are the ring's.
+        with first.store.client() as store:
+            assert store.value("FLUSHALL") == b"OK"
         ring.wait_serving().wait_stored(values)
 
 

@@ -13,6 +13,10 @@
 namespace kvferry::convergence {
 namespace {
 
+constexpr std::string_view kUnclaimedKeysText =
+    "it has keys that this ring has not written, which the node would delete; stop the node, give "
+    "it an empty store or delete those keys yourself, and start it again";
+
 /// Whether a server that has restarted still has every write. That holds if the server ran an fsync
 /// for each write, and has loaded its files again.
 bool has_kept_all_writes(const NodeState& stored, const StoreOpening& opening) {
@@ -103,6 +107,9 @@ void LocalState::on_store_opened(StoreOpening opening) {
   if (stored && !is_own && refuse_other_placement(*stored, opening)) {
     return;
   }
+  if (had_id && refuse_unclaimed_keys(opening)) {
+    return;
+  }
   if (is_own && !had_id && members_.list().exists()) {
     // Discard any flush that the node learned of before it knew its ring's id, because that flush
     // may come from another ring.
@@ -160,6 +167,37 @@ bool LocalState::refuse_other_placement(const NodeState& stored, const StoreOpen
                     "restore a backup of the ring into empty stores");
   }
   return !setting.empty();
+}
+
+/// A node that recovers from a running ring deletes the keys that the ring does not know. This
+/// closes a store whose keys may belong to another application instead.
+///
+/// A cache keeps no NodeState, so the store of a member that has merely restarted looks the same.
+/// A cache is therefore refused only if this process is new to the ring.
+bool LocalState::refuse_unclaimed_keys(const StoreOpening& opening) {
+  const MemberList& list = members_.list();
+  const ListedMember* const listed = list.find(node_.self());
+  const bool is_newcomer = listed == nullptr ? list.exists()
+                                             : state_.phase < Phase::Switched &&
+                                                   listed->incarnation == state_.incarnation;
+  if (opening.has_unclaimed_keys && (is_newcomer || !opening.is_volatile)) {
+    on_store_closed(kUnclaimedKeysText);
+    return true;
+  }
+  return false;
+}
+
+void LocalState::review_unclaimed_keys() {
+  // The nodes that found a ring switch to versions before they draw its id, and adopt their keys.
+  // A node that has served alone is a founder only if the list was made with it.
+  const ListedMember* const listed = members_.list().find(node_.self());
+  if (state_.phase >= Phase::Switched &&
+      (!state_.is_solo || (listed != nullptr && listed->incarnation == state_.incarnation))) {
+    opening_.has_unclaimed_keys = false;
+  }
+  if (!is_closed()) {
+    refuse_unclaimed_keys(opening_);
+  }
 }
 
 /// Runs when the store has opened, and may have lost data. In three cases, the node begins at once
@@ -374,7 +412,9 @@ void LocalState::write_state() {
   // this node has confirmed that it is a member of the ring, and versions its writes.
   is_borrowed_ =
       is_borrowed_ && (state_.phase < Phase::Switched || members_.role() != members::Role::Member);
-  if (!is_dirty_ || is_saving_ || !is_ready() || is_borrowed_) {
+  // A saved state would claim the store's keys for the ring, also for the node's next process.
+  const bool may_claim = !opening_.has_unclaimed_keys || state_.phase != Phase::Starting;
+  if (!is_dirty_ || is_saving_ || !is_ready() || is_borrowed_ || !may_claim) {
     return;
   }
   is_dirty_ = false;
@@ -607,6 +647,7 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
   }
   opening_.has_records = false;
   opening_.has_data = false;
+  opening_.has_unclaimed_keys = false;
   host_.on_store_wiped();
   become_ready();
 }

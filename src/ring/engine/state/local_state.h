@@ -130,6 +130,9 @@ class LocalState final : public StoreListener {
   /// it had all keys when it lost ownership. The set is kept only in memory, so it is empty after a
   /// restart, and after the store has lost data.
   PlaceSet intact_outgoing() const { return intact_outgoing_.intersection(state_.outgoing); }
+  /// Closes a store with another application's keys if this node is joining a running ring. Call it
+  /// whenever the node has adopted a member list, before it follows that list.
+  void review_unclaimed_keys();
   /// Compares a peer's status with this node's state. This node empties its store if it has missed
   /// a FLUSHALL. It recovers its keys from other replicas if the status shows that this node's data
   /// is out of date.
@@ -166,6 +169,7 @@ class LocalState final : public StoreListener {
   /// Treats the store as closed if its keys were placed on the ring with another hash, hash tag or
   /// distribution. Returns whether it has closed the store.
   bool refuse_other_placement(const NodeState& stored, const StoreOpening& opening);
+  bool refuse_unclaimed_keys(const StoreOpening& opening);
   void follow_loss(bool has_lost_entries);
   void doubt_empty_store();
   void load(const NodeState& stored);

@@ -105,17 +105,20 @@ std::optional<StoreOpening> open_disk_state(durable::Transaction& transaction,
     transaction.put_record(kTrustRecordKey, {});
   }
   const bool is_intact = has_all_writes(*header, path);
+  const bool has_data = transaction.item_count(std::nullopt) != 0;
+  const bool has_unclaimed_keys = has_data && header->state.empty();
   return StoreOpening{.state = std::move(header->state),
                       .is_intact = is_intact,
                       .has_records = has_version_records(transaction),
-                      .has_data = transaction.item_count(std::nullopt) != 0,
+                      .has_data = has_data,
                       .format = std::string(kDurableFormat),
                       .hard_states = read_disk_hard_states(transaction),
                       // `has_reloaded` reports consistent data that may lack the latest writes.
                       // That describes even an old copy of the directory, because each commit
                       // stores the data and the log positions atomically.
                       .has_reloaded = header->is_intact && !is_intact,
-                      .was_bypassed = was_bypassed};
+                      .was_bypassed = was_bypassed,
+                      .has_unclaimed_keys = has_unclaimed_keys};
 }
 
 void save_disk_state(durable::Transaction& transaction, const std::string& path, std::string state,

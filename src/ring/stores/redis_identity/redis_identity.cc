@@ -224,6 +224,27 @@ OpeningFacts RedisIdentity::facts_of(const RedisState& saved, const RedisState& 
           .knows_of_loss = link_.has_seen_loss || !link_.spoiled_keys.empty()};
 }
 
+/// Whether a ring has used this server. The node's state alone may be gone, because a server can
+/// evict the key `kvf:state`, and a client can flush its database.
+bool RedisIdentity::is_claimed(const RedisState& found) const {
+  const std::optional<RedisState> last = unwrap_state<RedisState>(state_key_.confirmed_value());
+  return !found.state.empty() || !link_.slots.empty() ||
+         (last && !last->state.empty() && last->run_id == found.run_id);
+}
+
+/// Whether the server has keys in a database that the ring's clients can select. On a server that
+/// several nodes share, only this node's first database counts.
+bool RedisIdentity::has_keys_in_reach(std::string_view info) const {
+  const std::uint32_t count = ownership_.neighbours().empty() ? link_.database_count : 1;
+  for (std::uint32_t database = 0; database < count; ++database) {
+    if (link_.can_hold(database) &&
+        keys_in(info, std::to_string(link_.server_database(database))) != 0) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void RedisIdentity::on_identified(std::string_view info, std::string_view value,
                                   std::size_t saves) {
   const RedisState saved =
@@ -239,6 +260,7 @@ void RedisIdentity::on_identified(std::string_view info, std::string_view value,
 
   const bool has_records =
       shows_records(info, link_, (value.empty() ? 0U : 1U) + (saves == 0 ? 0U : 1U));
+  const bool has_unclaimed_keys = !is_claimed(found) && (has_records || has_keys_in_reach(info));
   const bool drops_records = is_flushed && (has_records || !link_.slots.empty() || saves > 1);
   if (drops_records) {
     opening_.hard_states.clear();
@@ -254,7 +276,8 @@ void RedisIdentity::on_identified(std::string_view info, std::string_view value,
               .databases = database_limits_of(link_),
               .syncs_writes = gauge_.syncs_writes(),
               .has_reloaded = has_reloaded,
-              .has_only_records = has_reloaded && has_records && !gauge_.has_keys()};
+              .has_only_records = has_reloaded && has_records && !gauge_.has_keys(),
+              .has_unclaimed_keys = has_unclaimed_keys};
   note_abilities(info);
   if (link_.write_ban.empty()) {
     settle(std::move(found), drops_records);

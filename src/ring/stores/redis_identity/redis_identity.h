@@ -71,6 +71,8 @@ class RedisIdentity {
   std::size_t read_saves(std::string_view reply);
   void read_databases(std::string_view count, std::string_view used);
   OpeningFacts facts_of(const RedisState& saved, const RedisState& found) const;
+  bool is_claimed(const RedisState& found) const;
+  bool has_keys_in_reach(std::string_view info) const;
   void on_identified(std::string_view info, std::string_view value, std::size_t saves);
   void close_for_loss();
   void on_checked(std::string_view info, std::string_view state, std::string_view probe);

@@ -464,7 +464,8 @@ StoreOpening TableStore::finish_opening(bool has_data, std::string_view format, 
           .is_volatile = true,
           .format = std::string(format),
           .hard_states = std::move(hard_states),
-          .databases = string_store_databases(context_)};
+          .databases = string_store_databases(context_),
+          .has_unclaimed_keys = has_data && state_.empty()};
 }
 
 void TableStore::on_emptied() noexcept {

@@ -241,6 +241,10 @@ JobTracker::Finding JobTracker::examine_addition(const Report& report) const {
     if (member.condition == Condition::Down) {
       return {Activity::Working, name + " is a member, but has not answered yet"};
     }
+    if (member.condition == Condition::StoreDown) {
+      return {Activity::Waiting,
+              name + " is a member, but cannot use its store; run `kvferry ring status` on it"};
+    }
     const std::string state = fmt::format("{} is {}", name, name_of(member.condition));
     return member.condition == Condition::Serving
                ? Finding{Activity::Done, fmt::format("{}; records: {}", state, member.records)}
