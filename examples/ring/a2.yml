@@ -8,8 +8,6 @@ dyn_o_mite:
   stats_listen: 127.0.0.2:22222
   convergence: on
   data_store: 0
-  read_consistency: DC_ONE
-  write_consistency: DC_ONE
   servers:
   - 127.0.0.2:6379:1
   dyn_seeds:

@@ -8,6 +8,7 @@ dyn_o_mite:
   dyn_listen: 127.0.0.1:8201
   stats_listen: 127.0.0.1:8203
   convergence: on
+  read_consistency: DC_ONE       # reads may be stale, unless a bucket type or the script asks for more
   dyn_seeds:
   - 127.0.0.1:8301:b:dc1:0
   store: memory

@@ -7,6 +7,7 @@ dyn_o_mite:
   dyn_listen: 127.0.0.1:8301
   stats_listen: 127.0.0.1:8303
   convergence: on
+  read_consistency: DC_ONE       # reads may be stale, unless a bucket type or the script asks for more
   dyn_seeds:
   - 127.0.0.1:8201:a:dc1:0
   store: shards

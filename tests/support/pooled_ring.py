@@ -46,11 +46,11 @@ class TwoServers:
 
 
 class PooledRing(Ring):
-    """The store of each node is what `node.store.pool` declares. `process` are lines below `kvferry:` for the first node."""
+    """A ring without convergence, whose stores are what `node.store.pool` declares. `process` are lines below `kvferry:` for the first node."""
 
     def __init__(self, folder, io, racks, process="", **keys):
         self.process = process
-        super().__init__(folder, io, racks, store=EmbeddedStore, **keys)
+        super().__init__(folder, io, racks, store=EmbeddedStore, **{"convergence": "off", **keys})
 
     def config(self, node, **more) -> str:
         text = re.sub(r"  servers:\n.*\n", "  store: own\n", super().config(node, **more))

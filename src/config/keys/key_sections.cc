@@ -29,7 +29,13 @@ memcached's keyless commands, such as `flush_all`. Their counters appear in `sta
 entry's name and the key prefix.)";
 
 constexpr std::string_view kConvergenceNote =
-    R"(They need `convergence: on`. Changing one then needs a restart, as does changing a bucket type's
+    R"(They need `convergence: on`, under which `read_consistency` and `write_consistency` default to `DC_QUORUM`.
+
+Convergence is on by default if the node has `managed`, `durable`, `store`, `sentinel_listen` or `cluster_listen`, or a setting below that Dynomite
+lacks. Dynomite has `read_repairs_enabled`, `enable_hinted_handoff`, `hint_dir`, `hint_store_max_bytes` and `hint_ttl_seconds`. With `gossip_compat: c`,
+the default stays `off`.
+
+With convergence, changing one of these settings needs a restart, as does changing a bucket type's
 `n_val` or `ordering_datacenter`. `kvferry ring FILE...` reports files that disagree on ring-wide settings.
 
 Convergence is refused with `gossip_compat: c`, and with a store pool that has `on_return: flush` or any `on_down` but `keep`.

@@ -26,7 +26,8 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
     {{.name = "convergence",
       .type = ValueType::Enum,
       .default_text = "off",
-      .doc = "`on` versions every key and repairs replicas that differ. All nodes must agree.",
+      .doc = "`on` versions every key and repairs replicas that differ. All nodes must agree. The "
+             "settings that are named above make `on` the default.",
       .choices = kConvergenceWords},
      kConvergenceField<&ConvergenceOptions::is_on>},
     {{.name = "ordering_datacenter",
@@ -45,9 +46,10 @@ constexpr Key<NodeDraft> kConvergenceKeys[] = {
      kConvergenceField<&ConvergenceOptions::ordering_lease>},
     {{.name = "order_remote_writes",
       .type = ValueType::Bool,
-      .default_text = "false",
+      .default_text = "true",
       .doc = "The leaders also order the quorum overwrites of other datacenters, such as `SET` and "
-             "`DEL`, which then take a round trip and fail during a cut. Set it on all nodes."},
+             "`DEL`. With `false`, those stay local and work during a cut, but any update can undo "
+             "them. All nodes must agree."},
      kConvergenceField<&ConvergenceOptions::orders_remote_writes>},
     {{.name = "version_db",
       .type = ValueType::Int,

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::config {
 namespace {
 
@@ -14,6 +16,47 @@ constexpr std::string_view kNeedsConvergence = "has no effect without 'convergen
 constexpr std::string_view kNeedsConvergenceHint =
     "write convergence: on in the files of all nodes, or remove the key";
 constexpr std::size_t kDatacenterBytesShown = 80;
+constexpr std::string_view kRemoteWritesKey = "order_remote_writes";
+
+/// The keys outside convergence_keys() with which a file asks for kvferry's own kind of ring. Those
+/// for connections, such as `tls` and `advertise`, also suit a ring that behaves like Dynomite.
+constexpr std::string_view kOwnRingKeys[] = {"managed", "durable", "store", "sentinel_listen",
+                                             "cluster_listen"};
+/// The part of convergence_keys() that a file of Dynomite or of its rewrite can have.
+constexpr std::string_view kDynomiteRepairKeys[] = {"read_repairs_enabled", "enable_hinted_handoff",
+                                                    "hint_dir", "hint_store_max_bytes",
+                                                    "hint_ttl_seconds"};
+
+bool asks_for_convergence(std::string_view key) {
+  return std::ranges::count(kOwnRingKeys, key) != 0 ||
+         (has_key(convergence_keys(), key) && std::ranges::count(kDynomiteRepairKeys, key) == 0);
+}
+
+void set_convergence_defaults(NodeDraft& draft) {
+  ring::NodeConfig& node = draft.file.node;
+  ring::ConvergenceOptions& options = node.convergence;
+  const auto lacks = [&draft](std::string_view key) { return draft.node->find(key) == nullptr; };
+  if (lacks("convergence")) {
+    options.is_on =
+        !node.has_c_nodes && std::ranges::any_of(draft.node->entries, [](const Node::Entry& entry) {
+          return asks_for_convergence(entry.key->text);
+        });
+  } else {
+    options.is_turned_off = !options.is_on;
+  }
+  if (!options.is_on) {
+    return;
+  }
+  if (lacks("read_consistency")) {
+    node.read_consistency = kConvergenceLevel;
+  }
+  if (lacks("write_consistency")) {
+    node.write_consistency = kConvergenceLevel;
+  }
+  if (lacks(kRemoteWritesKey) && options.ordering_datacenter == ring::kLocalOrdering) {
+    options.orders_remote_writes = false;
+  }
+}
 
 /// Returns the sorted names of the datacenters of the node and its static seeds.
 std::vector<std::string_view> datacenters_of(const ring::NodeConfig& node) {
@@ -34,7 +77,8 @@ std::string ordering_choices(std::span<const std::string_view> datacenters) {
 
 /// Checks that `name` is a known datacenter. A seed provider may add datacenters, so the running
 /// node then checks the name instead. Gossip adds no datacenter.
-void check_ordering_name(const Node& name, const ring::NodeConfig& node, Reader& reader) {
+void check_ordering_name(const Node& name, const NodeDraft& draft, Reader& reader) {
+  const ring::NodeConfig& node = draft.file.node;
   const std::vector<std::string_view> datacenters = datacenters_of(node);
   const bool may_be_provided =
       node.seed_provider != ring::SeedProvider::Simple && !name.text.empty();
@@ -45,11 +89,14 @@ void check_ordering_name(const Node& name, const ring::NodeConfig& node, Reader&
                             printable(name.text, kDatacenterBytesShown)),
                 fmt::format("add a node of that datacenter to dyn_seeds; or write {}",
                             ordering_choices(datacenters)));
-  } else if (name.text == ring::kLocalOrdering && is_datacenter && datacenters.size() > 1) {
-    reader.note(Severity::Warning, name, "W25", kOrderingKey,
+  } else if (name.text == ring::kLocalOrdering && is_datacenter && datacenters.size() > 1 &&
+             (node.convergence.orders_remote_writes ||
+              draft.node->find(kRemoteWritesKey) == nullptr)) {
+    reader.fail(name, "E-range", kOrderingKey,
                 "'local' lets each datacenter order its own updates, and does not select the "
                 "datacenter of that name",
-                "to order all updates there, give that datacenter another name");
+                "to order all updates there, give that datacenter another name; or write "
+                "order_remote_writes: false to accept unordered writes");
   }
 }
 
@@ -89,15 +136,14 @@ void check_ordering(const NodeDraft& draft, Reader& reader) {
   check_ordering_lease(draft, reader);
   if (const ring::ConvergenceOptions& options = draft.file.node.convergence;
       options.orders_remote_writes && options.ordering_datacenter == ring::kLocalOrdering) {
-    constexpr std::string_view kKey = "order_remote_writes";
     reader.note(
-        Severity::Warning, place_of(draft, kKey), kIdleKeyCode, kKey,
+        Severity::Warning, place_of(draft, kRemoteWritesKey), kIdleKeyCode, kRemoteWritesKey,
         "'order_remote_writes' has no effect unless 'ordering_datacenter' names a datacenter",
         "remove the key");
   }
   const std::vector<std::string_view> datacenters = datacenters_of(draft.file.node);
   if (const Node::Entry* const entry = draft.node->find(kOrderingKey)) {
-    check_ordering_name(*entry->value, draft.file.node, reader);
+    check_ordering_name(*entry->value, draft, reader);
   } else if (datacenters.size() > 1) {
     reader.fail(place_of(draft, "convergence"), "E-missing", kOrderingKey,
                 "'convergence: on' needs 'ordering_datacenter' in a ring of several datacenters",
@@ -105,7 +151,7 @@ void check_ordering(const NodeDraft& draft, Reader& reader) {
                             ordering_choices(datacenters)));
   }
   for (const Node::Entry* const entry : bucket_orderings(draft)) {
-    check_ordering_name(*entry->value, draft.file.node, reader);
+    check_ordering_name(*entry->value, draft, reader);
   }
 }
 
@@ -113,7 +159,8 @@ bool has_redis_servers(const PoolConfig& store) {
   return store.is_redis() && store.has_servers();
 }
 
-/// Adds problems that point at a key of the node, or at `convergence` if the file lacks that key.
+/// Adds problems that point at a key of the node. If the file lacks that key, they point at the one
+/// that has turned convergence on.
 class StoreFindings {
  public:
   StoreFindings(const RingNodeFile& file, std::vector<Problem>& problems)
@@ -125,9 +172,14 @@ class StoreFindings {
 
   void add(Severity severity, std::string_view code, std::string_view key, std::string message,
            std::string_view hint) {
-    const auto own = file_.key_places.find(key);
-    Problem problem =
-        own != file_.key_places.end() ? own->second : file_.key_places.at("convergence");
+    const auto& places = file_.key_places;
+    auto place = places.find(places.contains(key) ? key : "convergence");
+    if (place == places.end()) {
+      place = std::ranges::find_if(places,
+                                   [](const auto& one) { return asks_for_convergence(one.first); });
+    }
+    KVF_CHECK(place != places.end());
+    Problem problem = place->second;
     problem.severity = severity;
     problem.code = std::string(code);
     problem.key = std::string(key);
@@ -234,9 +286,17 @@ std::vector<IdleKey> idle_convergence_keys(const ring::NodeConfig& node, const P
   return keys;
 }
 
-void check_convergence(const NodeDraft& draft, Reader& reader) {
+void check_convergence(NodeDraft& draft, Reader& reader) {
+  set_convergence_defaults(draft);
   const ring::NodeConfig& node = draft.file.node;
   if (!node.convergence.is_on) {
+    const bool has_peers = !node.seeds.empty() || node.seed_provider != ring::SeedProvider::Simple;
+    if (draft.is_noxu && has_peers && !node.convergence.is_turned_off) {
+      reader.note(
+          Severity::Warning, place_of(draft, "data_store"), "W27", "convergence",
+          "a durable replica that misses a write stays different, because convergence is off",
+          "write convergence: on in the files of all nodes, or convergence: off to accept it");
+    }
     for (const Node::Entry* const entry : bucket_orderings(draft)) {
       reader.note(Severity::Warning, *entry->key, kIdleKeyCode, kOrderingKey,
                   fmt::format("'{}' {}", kOrderingKey, kNeedsConvergence), kNeedsConvergenceHint);

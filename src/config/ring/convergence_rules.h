@@ -14,6 +14,9 @@
 
 namespace kvferry::config {
 
+/// The default of `read_consistency` and `write_consistency` with `convergence: on`.
+inline constexpr ring::Consistency kConvergenceLevel = ring::Consistency::DcQuorum;
+
 /// A key that has no effect, or only a partial one, because of other settings.
 struct IdleKey {
   std::string_view name{};
@@ -25,8 +28,9 @@ struct IdleKey {
 /// pool that NodeConfig::store_name() names.
 std::vector<IdleKey> idle_convergence_keys(const ring::NodeConfig& node, const PoolConfig& store);
 
-/// Checks the rules that concern only the node's own keys.
-void check_convergence(const NodeDraft& draft, Reader& reader);
+/// Fills in the defaults that depend on other keys, beginning with `convergence` itself. Then
+/// checks the rules that concern only the node's own keys.
+void check_convergence(NodeDraft& draft, Reader& reader);
 
 /// Checks the rules that depend on the store, and warns of each idle key that the file sets.
 /// It appends to `problems`.

@@ -71,13 +71,6 @@ void check_durable_node(NodeDraft& draft, Reader& reader) {
   for (const std::string_view key : kStoreServerKeys) {
     note_idle_store_key(draft, key, no_server, reader);
   }
-  const bool has_peers = !node.seeds.empty() || node.seed_provider != ring::SeedProvider::Simple;
-  if (has_peers && draft.node->find("convergence") == nullptr) {
-    reader.note(
-        Severity::Warning, place, "W27", "convergence",
-        "a durable replica that misses a write stays different, because convergence is off",
-        "write convergence: on in the files of all nodes, or convergence: off to accept it");
-  }
 }
 
 void ignore_durable_node_keys(NodeDraft& draft, Reader& reader) {

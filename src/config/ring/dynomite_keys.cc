@@ -315,12 +315,14 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
       .type = ValueType::Text,
       .default_text = "DC_ONE",
       .doc =
-          "Consistency level of reads: DC_ONE, DC_QUORUM, DC_SAFE_QUORUM or DC_EACH_SAFE_QUORUM."},
+          "Consistency level of reads: DC_ONE, DC_QUORUM, DC_SAFE_QUORUM or DC_EACH_SAFE_QUORUM. "
+          "With [convergence](#convergence), the default is DC_QUORUM."},
      kConsistencyField<&NodeConfig::read_consistency>},
     {{.name = "write_consistency",
       .type = ValueType::Text,
       .default_text = "DC_ONE",
-      .doc = "Consistency level of writes. Every write is sent to all replicas at any level."},
+      .doc = "Consistency level of writes, with the same default. Every write is sent to all "
+             "replicas at any level."},
      kConsistencyField<&NodeConfig::write_consistency>},
     {{.name = "bucket_types",
       .type = ValueType::List,

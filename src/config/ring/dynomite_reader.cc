@@ -215,7 +215,13 @@ void check_ring(const NodeDraft& draft, Reader& reader) {
         "random_slicing needs a hash of 64 bits; all keys would have one owner",
         "write hash: murmur3_x64_64");
   }
-  if (node.ring.hash == ring::KeyHash::Murmur3 || node.ring.hash == ring::KeyHash::Murmur3X64) {
+  if (node.ring.hash == ring::KeyHash::Murmur3 && node.has_c_nodes) {
+    reader.fail(
+        place_of(draft, "hash"), "E-range", "hash",
+        "Dynomite's C nodes place keys differently with 'hash: murmur3'",
+        "such a ring cannot be mixed; start a new one, and move the keys with kvferry copy");
+  } else if (node.ring.hash == ring::KeyHash::Murmur3 ||
+             node.ring.hash == ring::KeyHash::Murmur3X64) {
     reader.note(Severity::Warning, place_of(draft, "hash"), "W22", "hash",
                 "nodes of Dynomite's C implementation place keys differently with this hash");
   }

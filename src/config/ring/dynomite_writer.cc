@@ -39,6 +39,22 @@ void remove_idle_defaults(const RingNodeFile& file, const Model& model,
   });
 }
 
+/// Makes the output keep the meaning of the keys whose defaults depend on other keys.
+void follow_dependent_defaults(const RingNodeFile& file, std::vector<Key<NodeDraft>>& keys) {
+  const ring::ConvergenceOptions& options = file.node.convergence;
+  // A file of Dynomite stays one, unless its `noxu_path` is written as `durable`.
+  if (!options.is_on && !options.is_turned_off && !file.durable.is_on()) {
+    std::erase_if(keys, [](const Key<NodeDraft>& key) { return key.info.name == "convergence"; });
+  }
+  for (Key<NodeDraft>& key : keys) {
+    if (key.info.name == "convergence") {
+      key.info.default_text = {};
+    } else if (options.is_on && key.info.name.ends_with("_consistency")) {
+      key.info.default_text = ring::name_of(kConvergenceLevel);
+    }
+  }
+}
+
 }  // namespace
 
 std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, Secrets secrets) {
@@ -54,6 +70,7 @@ std::string node_to_yaml(const RingNodeFile& file, Model model, YamlForm form, S
     });
   }
   remove_idle_defaults(file, model, keys);
+  follow_dependent_defaults(file, keys);
   const Writer writer(form, secrets);
   const YamlValue node = writer.block_mapping<NodeDraft>(keys, file);
   std::erase_if(model.pools, [](const PoolConfig& pool) { return pool.is_ring(); });

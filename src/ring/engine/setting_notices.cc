@@ -72,7 +72,8 @@ void add_ordering_notices(const NodeContext& node, std::vector<Notice>& notices)
       (status->v6->orders_remote_writes ? with : without).push_back(id);
     }
   }
-  if (with.empty()) {
+  if (with.empty() || node.layout().datacenters().size() == 1 ||
+      node.settings.options.ordering_datacenter == ring::kLocalOrdering) {
     return;
   }
   for (const NodeId id : without) {
@@ -80,7 +81,7 @@ void add_ordering_notices(const NodeContext& node, std::vector<Notice>& notices)
         node, Notice::Kind::Settings, id,
         fmt::format(
             "lacks order_remote_writes, unlike {}, so its SET and DEL are unordered whenever "
-            "another datacenter has the leaders; add the setting, and restart the node",
+            "another datacenter has the leaders; give it order_remote_writes: true, and restart it",
             node.name(with.front()))));
   }
 }

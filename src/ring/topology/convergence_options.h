@@ -19,6 +19,9 @@ inline constexpr std::string_view kLocalOrdering = "local";
 
 struct ConvergenceOptions {
   bool is_on = false;
+  /// The file says `convergence: off`, which a file of Dynomite never does. The ring may then have
+  /// had convergence before.
+  bool is_turned_off = false;
   /// The name of the datacenter whose replicas order the ring's writes, or kLocalOrdering. It may
   /// be empty only in a ring of one datacenter.
   std::string ordering_datacenter{};
@@ -26,7 +29,7 @@ struct ConvergenceOptions {
   /// contact to another datacenter. An operator can then safely force a failover to another
   /// datacenter during a partition. With 0, the datacenter never stops for lack of contact.
   base::Millis ordering_lease{0};
-  bool orders_remote_writes = false;
+  bool orders_remote_writes = true;
   std::uint32_t version_db = 15;
   /// The memory limit for the keys' versions, for stores whose versions the node keeps in its own
   /// memory. 0 means the same limit as the store's.

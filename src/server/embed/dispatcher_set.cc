@@ -28,7 +28,7 @@ std::string_view find_obstacle(const runtime::Configuration& configuration,
   const auto& node = configuration.node;
   if (node && node->convergence.is_on && node->store_name() == pool.name) {
     return "'convergence: on' needs Redis, memcached or the embedded store to keep the version of "
-           "each key; turn it off or use one of those";
+           "each key; write convergence: off, or use one of those";
   }
   return {};
 }

@@ -28,6 +28,7 @@ bool expires_keys_early(const Machine& machine) {
 Settings fast_settings() {
   using base::Millis;
   Settings settings;
+  settings.options.orders_remote_writes = false;  // The unordered path has more ways to fail.
   settings.options.is_on = true;
   settings.options.repair_interval = Millis(400);
   settings.options.sweep_interval = Millis(400);

@@ -22,8 +22,8 @@ from support.ring import engine_in_turn
 RACKS = ["east/a", "east/b", "east/c", "west/a", "west/b", "west/c"]
 SECONDS = float(os.environ.get("KVFERRY_HISTORY_SECONDS", "0"))
 SEED = int(os.environ.get("KVFERRY_HISTORY_SEED", "1"))
-KEYS = {"ordering_datacenter": "east", "timeout": 1000, "dyn_read_timeout": 1000, "dyn_write_timeout": 1000,
-        "repair_interval": "500ms", "sweep_interval": "30s"}
+KEYS = {"ordering_datacenter": "east", "order_remote_writes": "false", "timeout": 1000, "dyn_read_timeout": 1000,
+        "dyn_write_timeout": 1000, "repair_interval": "500ms", "sweep_interval": "30s"}
 
 
 class SpreadRing(ConvergingRing):

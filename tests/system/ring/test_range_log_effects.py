@@ -72,7 +72,8 @@ def test_a_wrong_clock_expires_no_key_early(tmp_path, node_minutes, store_minute
 
 
 def test_an_update_without_effect_undoes_no_write_of_another_datacenter(tmp_path):
-    with FaultyRing(tmp_path, engine_in_turn(0), {"east/a": 1, "west/a": 1}, ordering_datacenter="east") as ring:
+    with FaultyRing(tmp_path, engine_in_turn(0), {"east/a": 1, "west/a": 1}, ordering_datacenter="east",
+                    order_remote_writes="false") as ring:
         east, west = ring.start_all().nodes
         ring.wait_stored(old := ring.fill(east, 2))
         # The two nodes never run together, so neither learns what the other does.

@@ -28,7 +28,7 @@ SEED = int(os.environ.get("KVFERRY_HISTORY_SEED", "1"))
 FAULT_SECONDS_MIN = 0.1
 FAULT_SECONDS_MAX = min(10.0, max(1.0, SECONDS / 10))
 RACKS = {"east/a": 1, "east/b": 1, "east/c": 2, "west/a": 1, "west/b": 1, "west/c": 1}
-KEYS = {"ordering_datacenter": "east", "timeout": 2000, "dyn_read_timeout": 2000,
+KEYS = {"ordering_datacenter": "east", "order_remote_writes": "false", "timeout": 2000, "dyn_read_timeout": 2000,
         "repair_interval": "1s", "sweep_interval": "30s", "enable_gossip": "true", "gos_interval": 200}
 
 

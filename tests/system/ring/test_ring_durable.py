@@ -23,7 +23,7 @@ from support.ring import engine_in_turn
 EXAMPLE = Path(__file__).resolve().parents[3] / "examples/ring/durable.yml"
 KILLS = int(os.environ.get("KVFERRY_RING_KILLS", "2"))
 STRING_COMMANDS = [(kind, command) for kind, command in COMMANDS if kind in ("counter", "register", "mixed")]
-WITHOUT_CONVERGENCE = dict.fromkeys(["convergence", "repair_interval"])
+WITHOUT_CONVERGENCE = {"convergence": "off", "repair_interval": None}
 
 
 def durable_ring(folder, turn=0, kind="durable-redis", **keys):

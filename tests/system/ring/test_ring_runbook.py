@@ -51,9 +51,7 @@ def test_a_host_moves_to_a_new_address_with_its_disk(reader, tmp_path):
 
 @pytest.mark.slow
 def test_a_datacenter_is_added_and_dropped(reader):
-    reader.type(document_block(ROOT / "docs/datacenters.md", "guide-order-writes"))
     reader.follow(document_block(ROOT / "docs/datacenters.md", "guide-add-datacenter"))
-    assert reader.type("ssh root@10.0.7.2 grep -c order_remote_writes /etc/kvferry/kvferry.yml") == "1\n"
     assert "order_remote_writes" not in reader.type("ssh root@10.0.7.2 kvferry ring status")
     assert len(members(reader)) == 6
     assert reader.type("redis-cli -h 10.0.7.2 -p 8102 set order:2 sent") == "OK\n"

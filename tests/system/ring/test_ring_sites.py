@@ -35,6 +35,12 @@ def sites(folder, store, **options) -> DistantSites:
     return DistantSites(folder, engine_in_turn(len(store) // 2), store, **options)
 
 
+def unordered(ring):
+    for node in ring.nodes:
+        node.edit("  convergence: on\n", "  convergence: on\n  order_remote_writes: false\n")
+    return ring
+
+
 def pipeline(client, *commands) -> list:
     client.send(b"".join(request(*words) for words in commands))
     replies = [value_of(client.receive_reply()) for _ in commands]
@@ -72,7 +78,7 @@ def test_the_renewal_of_nearly_expired_keys_makes_no_follower_fetch_them(tmp_pat
 @needs_link
 @on_stores("durable")
 def test_a_site_reads_while_it_catches_up_and_status_shows_its_lag(tmp_path, store):
-    with sites(tmp_path, store) as ring, ring.start_all().client(ring.near[0]) as near, ring.client(ring.far[0]) as far:
+    with unordered(sites(tmp_path, store)) as ring, ring.start_all().client(ring.near[0]) as near, ring.client(ring.far[0]) as far:
         ring.write(ring.near[0], {"price": 5})
         ring.wait_far("price", b"5")
         assert "lag: dc2 is 0." in ring.status(ring.far[0]).stdout
@@ -201,10 +207,10 @@ def test_status_warns_until_all_nodes_order_remote_writes(tmp_path):
 
         def add_setting(node):
             ring.shut_down(node)
-            node.edit("  convergence: on\n", "  convergence: on\n  order_remote_writes: true\n")
+            node.edit("order_remote_writes: false", "order_remote_writes: true")
             ring.start_all([node])
 
-        near, far = ring.start_all().nodes
+        near, far = unordered(ring).start_all().nodes
         assert warnings(near) == warnings(far) == []
         add_setting(far)
         for node in ring.nodes:

@@ -20,6 +20,7 @@ constexpr std::string_view kOverServer =
 constexpr std::string_view kOverPool =
     "ring:\n  listen: h:1\n  dyn_listen: h:2\n  tokens: '0'\n  store: own\n";
 constexpr std::string_view kTwoDatacenters = "  dyn_seeds: ['w:2:rack:west:0']\n";
+constexpr const char* kOff = "  convergence: off\n";
 
 class ConvergenceRulesTest : public ::testing::Test {
  protected:
@@ -98,9 +99,41 @@ TEST_F(ConvergenceRulesTest, TheDocumentedDefaultsAreThoseOfTheOptions) {
     if (!key.info.default_text.empty()) {
       const std::string line =
           "  " + std::string(key.info.name) + ": " + std::string(key.info.default_text) + "\n";
-      EXPECT_TRUE(node_of(line).convergence == ring::ConvergenceOptions{}) << line;
+      EXPECT_TRUE(node_of(key.info.name == "convergence" ? line : line + kOff).convergence ==
+                  ring::ConvergenceOptions{.is_turned_off = true})
+          << line;
     }
   }
+}
+
+TEST_F(ConvergenceRulesTest, KeysThatDynomiteLacksTurnConvergenceOn) {
+  for (const std::string keys :
+       {"durable: /data", "managed: /data", "store: own", "servers: [h:3:1], repair_interval: 1s",
+        "servers: [h:3:1], sentinel_listen: h:4"}) {
+    const LoadedServer server = load("ring: {listen: h:1, rack: a, " + keys + "}\n",
+                                     keys == "store: own" ? "own: {protocol: store}\n" : "");
+    const ring::NodeConfig node = server.node.value_or(ring::NodeConfig{});
+    EXPECT_TRUE(node.convergence.is_on && node.convergence.orders_remote_writes) << keys;
+    EXPECT_EQ(node.read_consistency, ring::Consistency::DcQuorum) << keys;
+    EXPECT_EQ(node.write_consistency, ring::Consistency::DcQuorum) << keys;
+  }
+  EXPECT_EQ(findings(kOverPool, "own: {protocol: redis, servers: ['a:1'], db_base: 15}\n"),
+            "E-range:version_db:5");
+}
+
+TEST_F(ConvergenceRulesTest, AFileOfDynomiteAndNamedSettingsKeepTheirMeaning) {
+  for (const char* line : {"", "  read_repairs_enabled: true\n  hint_dir: /hints\n",
+                           "  advertise: h\n", "  gossip_compat: c\n  repair_interval: 1s\n",
+                           "  convergence: off\n  repair_interval: 1s\n"}) {
+    const ring::NodeConfig node = node_of(line);
+    EXPECT_FALSE(node.convergence.is_on) << line;
+    EXPECT_EQ(node.write_consistency, ring::Consistency::DcOne) << line;
+  }
+  const ring::NodeConfig node =
+      node_of("  convergence: on\n  read_consistency: DC_ONE\n  order_remote_writes: false\n");
+  EXPECT_EQ(node.read_consistency, ring::Consistency::DcOne);
+  EXPECT_EQ(node.write_consistency, ring::Consistency::DcQuorum);
+  EXPECT_FALSE(node.convergence.orders_remote_writes);
 }
 
 TEST_F(ConvergenceRulesTest, EachKeyIsWarnedOfWhileConvergenceIsOff) {
@@ -109,8 +142,9 @@ TEST_F(ConvergenceRulesTest, EachKeyIsWarnedOfWhileConvergenceIsOff) {
     const std::string name(key.info.name);
     const std::string_view value = key.info.default_text.empty() ? "a" : key.info.default_text;
     const std::string line = "  " + name + ": " + std::string(value) + "\n";
-    EXPECT_EQ(findings(kOverServer, line), "W24:" + name + ":6");
-    EXPECT_THAT(load(kOverServer, line).loaded.text(), HasSubstr("without 'convergence: on'"));
+    EXPECT_EQ(findings(kOverServer, line + kOff), "W24:" + name + ":6");
+    EXPECT_THAT(load(kOverServer, line + kOff).loaded.text(),
+                HasSubstr("without 'convergence: on'"));
   }
   EXPECT_EQ(findings(kOverServer, "  bucket_types: [{name: a, ordering_datacenter: b}]\n"),
             "W24:ordering_datacenter:6");
@@ -160,7 +194,12 @@ TEST_F(ConvergenceRulesTest, SeveralDatacentersNeedOneThatOrders) {
   EXPECT_EQ(findings_on("  bucket_types: [{name: a, ordering_datacenter: west}]\n"),
             "E-range:ordering_datacenter:7");
   EXPECT_EQ(findings_on(seeds + "  datacenter: local\n  ordering_datacenter: local\n"),
-            "W25:ordering_datacenter:9");
+            "E-range:ordering_datacenter:9");
+  EXPECT_EQ(
+      findings_on(
+          seeds +
+          "  datacenter: local\n  ordering_datacenter: local\n  order_remote_writes: false\n"),
+      "");
 }
 
 TEST_F(ConvergenceRulesTest, ASeedProviderMayNameTheOrderingDatacenter) {
@@ -181,7 +220,8 @@ TEST_F(ConvergenceRulesTest, RefusesAStoreThatMovesOrDropsKeys) {
        {pool("on_down: rehash"), pool("on_down: next"), pool("auto_eject_hosts: true"),
         pool("on_down: pool, gutter: spare") + "spare: {protocol: store}\n",
         pool("on_return: flush")}) {
-    EXPECT_EQ(findings(kOverPool, text), "") << text;
+    EXPECT_EQ(findings(kOverPool, kOff + text), "") << text;
+    EXPECT_EQ(findings(kOverPool, text), "E-range:store:5") << text;
     EXPECT_EQ(findings_on(text, kOverPool), "E-range:store:5") << text;
   }
   EXPECT_EQ(findings_on(pool("auth_mode: passthrough"), kOverPool), "E-range:store:5");

@@ -216,6 +216,7 @@ TEST(DynomiteReader, KnowsItsFilesFromOthers) {
 
 TEST(DynomiteReader, WarnsOfARingThatDynomiteWouldSeeOtherwise) {
   EXPECT_EQ(problems(with("  hash: murmur3\n")), "W22:7");
+  EXPECT_EQ(problems(with("  hash: murmur3\n  gossip_compat: c\n")), "E-range:7");
   EXPECT_EQ(problems(with("  distribution: ketama\n")), "N03:7");
   EXPECT_EQ(problems(with("  read_consistency: DC_QUORUM\n  dyn_seeds:\n"
                           "  - 10.0.0.2:8101:localrack:localdc:8\n")),

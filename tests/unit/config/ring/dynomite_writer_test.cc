@@ -69,7 +69,7 @@ constexpr std::string_view kFullNode = R"(ring:
   mbuf_size: 1024
   ordering_datacenter: west
   ordering_lease: 7s
-  order_remote_writes: true
+  order_remote_writes: false
   version_db: 3
   version_memory_limit: 5mb
   read_repairs_enabled: false
@@ -140,6 +140,24 @@ TEST_F(DynomiteWriterTest, WritesConvergenceSoThatItReadsBackEqual) {
       "       cluster_advertise: 'nat:4', hash: cluster_slot, hash_tag: '{}'}\n");
 }
 
+TEST_F(DynomiteWriterTest, KeepsTheMeaningOfDefaultsThatDependOnOtherKeys) {
+  for (const std::string keys :
+       {"durable: /data", "durable: /data, convergence: off", "data_store: noxu, noxu_path: /data",
+        "managed: /data, read_consistency: DC_ONE, write_consistency: DC_ONE",
+        "durable: /data, ordering_datacenter: local", "servers: [h:2:1]"}) {
+    const LoadedServerFiles first = load("ring: {listen: h:1, rack: r, " + keys + "}\n");
+    if (!first.node || !first.loaded.model) {
+      FAIL() << first.loaded.text();
+    }
+    for (const YamlForm form : {YamlForm::Changes, YamlForm::Everything}) {
+      const std::string shown = node_to_yaml(*first.node, *first.loaded.model, form);
+      ring::NodeConfig second = load(shown).node.value_or(RingNodeFile{}).node;
+      second.convergence.is_turned_off = first.node->node.convergence.is_turned_off;
+      EXPECT_TRUE(first.node->node == second) << shown;
+    }
+  }
+}
+
 TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
   for (const std::string keys :
        {"convergence: off", "convergence: on", "convergence: on, data_store: 1",
@@ -154,6 +172,7 @@ TEST_F(DynomiteWriterTest, AddsNoKeyThatDrawsAWarning) {
 TEST_F(DynomiteWriterTest, LeavesOutOnlyKeysWithoutEffect) {
   // Those from `tls` on are written only where they are set, or in a durable node.
   const std::set<std::string_view> others = {"store",
+                                             "convergence",
                                              "transport",
                                              "membership",
                                              "riak",

@@ -33,7 +33,7 @@ struct Node {
   Options options(const std::vector<std::string>& seeds) const {
     return {.yaml = std::string(kProcess) +
                     "db: {protocol: redis, servers: [dispatcher+db], timeout: 60s}\n"
-                    "ring:\n  datacenter: dc\n  tokens: '0'\n  store: db\n"
+                    "ring:\n  datacenter: dc\n  tokens: '0'\n  store: db\n  convergence: off\n"
                     "  write_consistency: DC_QUORUM\n  rack: " +
                     rack + "\n  listen: " + client_address + "\n  dyn_listen: " + peer_address +
                     "\n  stats_listen: " + console_address + "\n",
@@ -73,7 +73,7 @@ TEST(EmbeddedRing, ReplicatesBetweenDispatchersThatASeedProviderHasFound) {
 TEST(EmbeddedRing, RefusesToConvergeOnADispatcher) {
   const Node node("a");
   Options options = node.options({node.seed()});
-  options.yaml += "  convergence: on\n";
+  options.yaml.erase(options.yaml.find("  convergence: off\n"), sizeof("  convergence: off"));
   EXPECT_THAT(message_of(Server::create(options)->start()), HasSubstr("'convergence: on' needs"));
 }
 
