@@ -166,8 +166,8 @@ std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failur
   session_.skip_input(failure.skip_bytes);
   if (failure.error == RequestError::TooLarge) {
     service().report_large_value(failure.skip_bytes);
-    if (packet.order.plain == Opcode::Set && service().forget_) {
-      service().forget_(failure.key);
+    if (packet.order.plain == Opcode::Set) {
+      delete_replaced_item(failure.key);
     }
   }
   refuse(packet, memcache_binary::status_of(failure.error));
@@ -176,6 +176,25 @@ std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failur
   }
   session_.hold_if_full();
   return failure.size_bytes;
+}
+
+/// Deletes a cache's old item after a set that was too large, so that no outdated value is served.
+void BinaryClient::delete_replaced_item(std::string_view key) {
+  if (service().forget_) {
+    service().forget_(key);
+    return;
+  }
+  const Packet packet{
+      .opcode = Opcode::Delete, .order = memcache_binary::order_of(Opcode::Delete), .key = key};
+  memcache::Request request;
+  if (const RespOptions& resp = service().options_.resp;
+      resp.is_ring && resp.serves_cache() &&
+      memcache_binary::compose_text_request(packet, memcache_binary::KeyLimit::Wire,
+                                            service().binary_context().request_text(), request)) {
+    Call& call = session_.make_call(request);
+    call.quiet = call::Quiet::All;
+    session_.send(call, request);
+  }
 }
 
 /// Returns false if the packet must wait. None of it is consumed then.

@@ -29,6 +29,7 @@ class BinaryClient {
 
   Service& service() const { return session_.service(); }
   std::size_t on_failure(const memcache_binary::ParseFailure& failure);
+  void delete_replaced_item(std::string_view key);
   bool dispatch(const Packet& packet);
   void send(const Packet& packet);
   void answer_locally(const Packet& packet);

@@ -139,6 +139,11 @@ struct RespOptions {
 
   /// Whether the embedded store holds all data of this listener.
   bool serves_store() const noexcept { return pool.empty() && !is_routed; }
+  /// Whether the data is in the embedded store, or in a ring of such stores or of memcached
+  /// servers.
+  bool serves_cache() const noexcept {
+    return serves_store() || (is_ring && !is_durable && !has_servers);
+  }
   /// Whether the operator has put a pool or routes behind this listener. Only then may a reply
   /// speak of a proxy, a pool or its backends.
   bool is_proxy() const noexcept { return !is_ring && !is_durable && !serves_store(); }

@@ -199,6 +199,7 @@ class Session final : public net::StreamHandler,
   void on_login_late();
   void on_drain_late() { abort("role changed"); }
   void limit_wait_for_dump();
+  void delete_replaced_item(const memcache::ParseFailure& failure);
   std::size_t on_parse_failure(const memcache::ParseFailure& failure, std::string_view bytes);
   /// Returns false if the request must wait. Nothing of it is consumed then.
   bool dispatch(const memcache::Request& request);

@@ -31,13 +31,8 @@ bool is_inline_redis(std::string_view bytes) {
          bytes.substr(0, bytes.find('\n')).find(" HTTP/1.") == std::string_view::npos;
 }
 
-/// Deletes the old item after a set that was too large, so that no outdated value is served. Other
-/// commands leave the item alone.
-void forget_replaced_item(const memcache::ParseFailure& failure,
-                          const base::Delegate<void(std::string_view)>& forget) {
-  if (failure.command != memcache::Command::Set && failure.command != memcache::Command::Ms) {
-    return;
-  }
+void forget_item(const memcache::ParseFailure& failure,
+                 const base::Delegate<void(std::string_view)>& forget) {
   std::array<char, memcache::kDecodedKeyBytesMax> decoded{};
   const std::string_view key = failure.base64_key
                                    ? memcache::decode_base64_key(failure.key, decoded).value_or("")
@@ -317,6 +312,27 @@ void Session::give_up_unfinished(std::string_view line) {
   end();
 }
 
+/// Deletes a cache's old item after a set that was too large, so that no outdated value is served.
+/// Other commands leave the item alone.
+void Session::delete_replaced_item(const memcache::ParseFailure& failure) {
+  if (failure.command != memcache::Command::Set && failure.command != memcache::Command::Ms) {
+    return;
+  }
+  if (service_.forget_) {
+    forget_item(failure, service_.forget_);
+  } else if (const RespOptions& resp = service_.options_.resp;
+             resp.is_ring && resp.serves_cache()) {
+    const std::string key(failure.key);
+    const std::string line = failure.base64_key ? "md " + key + " b\r\n" : "delete " + key + "\r\n";
+    memcache::RequestParser parser({});
+    if (const auto parsed = parser.parse(line); parsed.is_done()) {
+      Call& call = make_call(parsed.value());
+      call.quiet = call::Quiet::All;
+      send(call, parsed.value());
+    }
+  }
+}
+
 std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
                                       std::string_view bytes) {
   using memcache::RequestError;
@@ -335,9 +351,7 @@ std::size_t Session::on_parse_failure(const memcache::ParseFailure& failure,
   }
   if (failure.error == RequestError::TooLarge) {
     service_.report_large_value(failure.skip_bytes - memcache::kValueEndBytes);
-    if (service_.forget_) {
-      forget_replaced_item(failure, service_.forget_);
-    }
+    delete_replaced_item(failure);
   }
   if (failure.error == RequestError::NotText && bytes.front() == memcache_binary::kRequestMagic) {
     service_.context_.commands.on_binary_client(stream_->fd());

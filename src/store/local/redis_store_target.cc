@@ -113,10 +113,7 @@ call::Failure RedisStoreTarget::run(const call::Origin& origin, const redis::Req
   }
   if (outcome == StoreCommands::Outcome::Refused) {
     scripts_->limit_log.write(std::string_view(reply_).substr(reply_at));
-    // A ring's replica may change a key only together with its version.
-    if (!origin.is_from_engine) {
-      commands_.drop_overwritten(request.args, request.database, now_ms);
-    }
+    commands_.drop_overwritten(request.args, request.database, now_ms);
     return call::not_sent(call::FailureKind::Rejected);
   }
   if (outcome == StoreCommands::Outcome::Script) {
@@ -215,6 +212,8 @@ std::string_view RedisStoreTarget::run_now(std::span<const std::string_view> arg
     run_script({.is_from_engine = true}, args, database, now_ms, reply, text);
   } else if (outcome == StoreCommands::Outcome::Unknown) {
     write_unknown_command(args, reply);
+  } else if (outcome == StoreCommands::Outcome::Refused) {
+    commands_.drop_overwritten(args, database, now_ms);
   }
   if (reply.is_cut()) [[unlikely]] {
     text.clear();

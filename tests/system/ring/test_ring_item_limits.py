@@ -63,7 +63,9 @@ def test_a_leader_in_memory_refuses_a_value_that_its_followers_could_not_hold(tm
         ring.store_keys = "  store: {item_size_max: 4mb}\n"
         with ring.start_all([first]).give_lead_to(first).client(first) as client:
             for words in (("SET", "report", OVERSIZED), ("MSET", "small", 1, "report", OVERSIZED)):
+                assert client.value("SET", "report", "old") == b"OK"
                 assert "550000 bytes, but on another node an item may have 524288" in str(client.value(*words))
+                assert client.value("GET", "report") is None
             assert [client.value("MULTI"), client.value("SET", "small", 1), client.value("SET", "report", OVERSIZED)][0] == b"OK"
             assert "on another node" in str(client.value("EXEC"))
             assert client.value("EXISTS", "small", "report") == 0
@@ -76,6 +78,7 @@ def test_a_memcached_leader_refuses_a_value_that_its_followers_could_not_hold(tm
     with FaultyRing(tmp_path, engine_in_turn(1), kind="memcached", store=lambda at: Memcached(at, "-I", next(limits))) as ring:
         first = ring.nodes[0]
         with ring.start_all().give_lead_to(first).strings(first) as client:
+            assert client.set("report", b"old")
             refusal = client.wire.ask_line(storage("set", "report", OVERSIZED))
             assert refusal.startswith(b"SERVER_ERROR kvferry: the value has 550000 bytes, but on another node")
             assert client.get("report") is None and client.set("report", FITTING)

@@ -8,10 +8,12 @@
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "core/protocol/resp/request_writer.h"
 #include "proxy/front/output_room.h"
 #include "proxy/front/redis/commands/ring_store_info.h"
 #include "proxy/front/redis/commands/slot_subscribers.h"
 #include "proxy/front/redis/refusals.h"
+#include "proxy/front/redis/replaced_keys.h"
 #include "proxy/front/redis/resp_lookup.h"
 #include "proxy/front/redis/resp_subscriber.h"
 #include "proxy/front/redis/tracking/resp_tracking.h"
@@ -87,7 +89,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
   }
   if (run.size_bytes > net::kReceiveBytes && run.size_bytes > options().gather_bytes_max)
       [[unlikely]] {
-    return skip_request(request_size_refusal(run.size_bytes, options()), bytes);
+    return skip_request(refuse_for_size(run.size_bytes), bytes);
   }
   // A large request runs alone. When memory is short, smaller ones do too, because the pipelines of
   // a crowd would otherwise take what is left for other clients.
@@ -129,7 +131,7 @@ std::size_t RespClient::consume(std::string_view bytes) {
 /// Discards an incomplete request that has outgrown its limit or the memory budget.
 std::size_t RespClient::await_rest(std::string_view bytes) {
   if (intake_ == Intake::Whole && bytes.size() > options().gather_bytes_max) [[unlikely]] {
-    return skip_request(request_size_refusal(bytes.size(), options()), bytes);
+    return skip_request(refuse_for_size(bytes.size()), bytes);
   }
   if (intake_ == Intake::Whole && bytes.size() > call::kStreamBytesMin &&
       worker().budget.must_drop_input(bytes.size())) [[unlikely]] {
@@ -140,6 +142,40 @@ std::size_t RespClient::await_rest(std::string_view bytes) {
     session_.carry_.expect(parser_.expected_bytes());
   }
   return 0;
+}
+
+/// Returns the error for a request that is about to be discarded for its size.
+std::string RespClient::refuse_for_size(std::uint64_t request_bytes) {
+  if (options().serves_cache() && login_.is_authenticated() && !is_in_multi()) {
+    replaced_ = std::make_unique<ReplacedKeys>(options().gather_bytes_max);
+  }
+  return request_size_refusal(request_bytes, options());
+}
+
+/// Deletes the keys that the discarded request would have overwritten. Returns false if the client
+/// may not write them, and has got that error instead.
+bool RespClient::delete_replaced_keys() {
+  const std::unique_ptr<ReplacedKeys> replaced = std::move(replaced_);
+  const std::vector<std::string_view> words = replaced->words();
+  if (words.empty()) {
+    return true;
+  }
+  const redis::Command& command = *redis::find_command(words.front());
+  if (subscriber_ != nullptr && !is_served_now(command)) {
+    return true;
+  }
+  if (!may_run(command, words)) {
+    return false;
+  }
+  if (own_target_ == nullptr) {
+    const std::vector<std::string_view> deletion = ReplacedKeys::deletion_of(words);
+    std::string bytes;
+    resp::append_request(deletion, bytes);
+    Call& call = make_call(redis::Id::Del);
+    call.quiet = call::Quiet::All;
+    target().send(call, request_of(redis::command(redis::Id::Del), deletion, bytes));
+  }
+  return true;
 }
 
 std::size_t RespClient::skip_request(std::string_view refusal, std::string_view bytes) {
@@ -163,7 +199,7 @@ std::size_t RespClient::begin_long_request(const resp::RequestRun& run, std::str
   }
   const std::uint64_t known_bytes = run.size_bytes + run.streamed_bytes + base::kLineEndBytes;
   if (known_bytes > options().gather_bytes_max) {
-    return begin_discard(run, request_size_refusal(known_bytes, options()));
+    return begin_discard(run, refuse_for_size(known_bytes));
   }
   if (worker().budget.is_exhausted()) {
     stats().memory_refusals.add(1);
@@ -221,6 +257,9 @@ std::size_t RespClient::begin_stream(const resp::RequestRun& run, std::string_vi
 std::size_t RespClient::begin_discard(const resp::RequestRun& run, std::string_view refusal) {
   intake_ = Intake::Discard;
   refusal_ = refusal;
+  if (replaced_ != nullptr) {
+    replaced_->add_run(run);
+  }
   streamed_left_ = run.streamed_bytes + base::kLineEndBytes;
   is_last_run_ = run.is_last();
   if (!is_last_run_) {
@@ -235,6 +274,9 @@ std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view byte
   const bool is_whole_end = run.is_last() && run.streamed_bytes == 0;
   is_last_run_ = run.is_last();
   streamed_left_ = run.streamed_bytes == 0 ? 0 : run.streamed_bytes + base::kLineEndBytes;
+  if (replaced_ != nullptr) {
+    replaced_->add_run(run);
+  }
   take_piece(bytes.substr(0, size_bytes), is_whole_end);
   return size_bytes;
 }
@@ -242,6 +284,9 @@ std::size_t RespClient::go_on(const resp::RequestRun& run, std::string_view byte
 std::size_t RespClient::take_streamed(std::string_view bytes) {
   const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(streamed_left_, bytes.size()));
   streamed_left_ -= part;
+  if (replaced_ != nullptr) {
+    replaced_->add_piece(bytes.substr(0, part));
+  }
   take_piece(bytes.substr(0, part), streamed_left_ == 0 && is_last_run_);
   return part;
 }
@@ -252,7 +297,10 @@ void RespClient::take_piece(std::string_view bytes, bool is_last) {
     intake_ = is_last ? Intake::Whole : intake_;
     if (is_last && !refusal_.empty()) {
       ++session_.turn_requests_;
-      reject(redis::unknown_command(), std::exchange(refusal_, {}));
+      const std::string refusal = std::exchange(refusal_, {});
+      if (replaced_ == nullptr || delete_replaced_keys()) {
+        reject(redis::unknown_command(), refusal);
+      }
     }
     return;
   }

@@ -45,6 +45,7 @@
 
 namespace kvferry::front {
 
+class ReplacedKeys;
 class RespSubscriber;
 struct CommandHandler;
 struct TrackingMode;
@@ -143,6 +144,8 @@ class RespClient final : public RespConnection {
 
   // Parsing: resp_client.cc.
   std::size_t await_rest(std::string_view bytes);
+  std::string refuse_for_size(std::uint64_t request_bytes);
+  bool delete_replaced_keys();
   std::size_t skip_request(std::string_view refusal, std::string_view bytes);
   std::size_t begin_long_request(const resp::RequestRun& run, std::string_view bytes);
   bool may_stream(const resp::RequestRun& run);
@@ -239,10 +242,11 @@ class RespClient final : public RespConnection {
   std::unique_ptr<Tracking> tracking_;
   std::unique_ptr<OutputWatch> output_watch_;
   std::unique_ptr<ScriptRules> script_rules_;
-  std::uint64_t rules_at_multi_ = 0;  // RespAccess::changes() at MULTI.
-  std::uint64_t streamed_left_ = 0;   // Missing bytes of the streamed argument and its line end.
-  std::string refusal_;               // The error for the request that is being discarded.
-  base::SteadyTime timed_from_;       // See start_timing().
+  std::unique_ptr<ReplacedKeys> replaced_;  // Of the request that is being discarded.
+  std::uint64_t rules_at_multi_ = 0;        // RespAccess::changes() at MULTI.
+  std::uint64_t streamed_left_ = 0;  // Missing bytes of the streamed argument and its line end.
+  std::string refusal_;              // The error for the request that is being discarded.
+  base::SteadyTime timed_from_;      // See start_timing().
   Intake intake_ = Intake::Whole;
   Mute mute_ = Mute::Off;
   KeyLookahead lookahead_;

@@ -23,6 +23,7 @@ namespace {
 
 void plan_redis_set(std::span<const std::string_view> words, CommandPlan& plan) {
   const redis::SetOptions options = redis::set_options_of(words);
+  plan.replaces = options.is_plain();
   if (options.is_plain() && !options.is_relative()) {
     plan.change = CommandPlan::Change::Repeats;
     return;
@@ -55,6 +56,7 @@ void plan_redis_change(std::span<const std::string_view> words, CommandPlan& pla
   if (id == Id::Setnx || id == Id::Msetnx || id == Id::Renamenx || id == Id::Copy) {
     plan.proof = CommandPlan::Proof::NotZero;
   }
+  plan.replaces = id == Id::Setex || id == Id::Psetex || id == Id::Mset;
   switch (id) {
     case Id::Set:
       plan_redis_set(words, plan);
@@ -110,6 +112,7 @@ std::int32_t plan_meta_change(const memcache::Request& request, CommandPlan& pla
   } else if (request.command == memcache::Command::Ms) {
     plan.prepends = flags.mode == 'P';
     plan.change = plan.prepends || flags.mode == 'A' ? Edits : Stores;
+    plan.replaces = (flags.mode == 0 || flags.mode == 'S') && !flags.has('C');
   } else if (request.command == memcache::Command::Md && !flags.has('x')) {
     plan.change = Deletes;
     plan.proof = flags.has('C') ? CommandPlan::Proof::Stored : CommandPlan::Proof::Any;
@@ -129,6 +132,7 @@ std::int32_t plan_memcached_change(const memcache::Request& request, CommandPlan
   const memcache::Command name = request.command;
   plan.proof = CommandPlan::Proof::Stored;
   plan.value = request.value;
+  plan.replaces = name == memcache::Command::Set;
   if (memcache::is_meta(name)) {
     return plan_meta_change(request, plan);
   }

@@ -41,6 +41,10 @@ struct CommandPlan {
   Proof proof = Proof::Any;
   bool appends = false;   // The command is Redis's APPEND.
   bool prepends = false;  // The command is memcached's prepend.
+  /// A cache deletes the command's keys if it has no room for a value, as it does for a plain SET.
+  bool replaces = false;
+  /// If this is not empty, the client gets this reply, whatever the store answers.
+  std::string_view refusal{};
   CommandNotes notes{};
   std::uint32_t flags = 0;
   std::string_view value{};

@@ -4,6 +4,9 @@
 
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/request_writer.h"
+#include "ring/stores/strings/peer_limit.h"
+#include "store/local/redis/store_commands.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -21,13 +24,21 @@ bool needs_no_key(std::string_view text) {
          (command.key_rule == redis::KeyRule::None && !command.is_write());
 }
 
+/// Whether a cache that gives `reply` to a command with CommandPlan::replaces has deleted its keys.
+bool has_dropped_keys(const LogRequest& request, std::string_view reply) {
+  return reply.starts_with("SERVER_ERROR object too large") ||
+         (reply.starts_with('-') && reply.substr(1).starts_with(local::kValueSizeErrorHead)) ||
+         (request.keys.size() == 1 && reports_full_store(reply));
+}
+
 }  // namespace
 
 StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms,
-                                 Refusals refusals, ScriptSetting scripts)
+                                 Refusals refusals, ScriptSetting scripts, StoreKind kind)
     : work_(work),
       restates_before_(work.restated_life.count() == 0 ? 0 : now_ms + work.restated_life.count()),
       refusals_(std::move(refusals)),
+      kind_(kind),
       scripts_(std::move(scripts)),
       planner_(is_redis, now_ms) {
   result_.steps.resize(work.steps.size());
@@ -36,7 +47,7 @@ StringExecution::StringExecution(const LogWork& work, bool is_redis, std::int64_
 CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
   scripts_.is_transaction_stopped = scripts_.is_transaction_stopped && at.element().is_joined;
   if (const auto refusal = refusals_.find(at.number()); refusal != refusals_.end()) {
-    return {.error = refusal->second};
+    return plan_refusal(at.element(), refusal->second, items);
   }
   const CommandPlan plan = plan_command(at.element(), items);
   if (plan.change == CommandPlan::Change::Scripted) [[unlikely]] {
@@ -68,6 +79,44 @@ CommandPlan StringExecution::plan_command(const LogRequest& request, Items& item
     cas = items.find_record(request.keys.front()).value_or(TableEntry{}).cas;
   }
   return planner_.plan(request.command, cas, is_write);
+}
+
+/// If a new value is too large for another node's cache, a deletion of its keys runs instead.
+CommandPlan StringExecution::plan_refusal(const LogRequest& request, std::string_view error,
+                                          Items& items) {
+  if (kind_ != StoreKind::Cache || request.is_joined ||
+      peer_limit_error(request, work_.peer_item_bytes_max, planner_.is_redis()).empty() ||
+      !plan_command(request, items).replaces) {
+    return {.error = error};
+  }
+  deletion_.clear();
+  if (planner_.is_redis()) {
+    std::vector<std::string_view> words = {"DEL"};
+    for (const std::string_view key : request.keys) {
+      words.push_back(base::plain_key_of(key));
+    }
+    resp::append_request(words, deletion_);
+  } else {
+    planner_.dialect().append_delete(deletion_, request.keys.front());
+  }
+  CommandPlan plan = planner_.plan(deletion_, std::nullopt, true);
+  plan.refusal = error;
+  return plan;
+}
+
+/// Replicates the deletion of the keys whose new values the leader's cache has refused.
+void StringExecution::record_dropped_keys(const Cursor& at, Items& items) {
+  const LogRequest& request = at.element();
+  effect_.keys.resize(1);
+  for (const std::string_view key : request.keys) {
+    text_.clear();
+    planner_.dialect().append_delete(text_, key);
+    effect_.kind = Effect::Kind::Overwrite;
+    effect_.keys.front() = {.name = key};
+    effect_.command = text_;
+    record_change(at, {at.version(), kInitialCas, expiry_seconds_of(kAbsent)},
+                  request.is_joined || request.keys.size() > 1, items);
+  }
 }
 
 bool StringExecution::needs_value(const CommandPlan& plan) const {
@@ -109,7 +158,9 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
     return;
   }
   std::uint64_t cas = kInitialCas;
-  if (planner_.is_redis()) {
+  if (!plan.refusal.empty()) [[unlikely]] {
+    replies.put(plan.refusal);
+  } else if (planner_.is_redis()) {
     replies.put(reply);
   } else {
     if (dialect.has_changed_item(plan.notes, reply)) {
@@ -124,6 +175,9 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
   }
   if (!planner_.proves_change(plan, reply)) {
     result_.is_full = result_.is_full || reports_full_store(reply);
+    if (kind_ == StoreKind::Cache && plan.replaces && has_dropped_keys(request, reply)) {
+      record_dropped_keys(at, items);
+    }
     return;
   }
   effect_.keys.resize(1);

@@ -23,9 +23,12 @@ class StringExecution {
  public:
   using Cursor = StepCursor<LogRequest>;
 
+  /// A cache deletes a key whose new value it refuses, and a store of record keeps the old value.
+  enum class StoreKind : std::uint8_t { OfRecord, Cache };
+
   /// `now_ms` is the current Unix time on the store's clock.
   StringExecution(const LogWork& work, bool is_redis, std::int64_t now_ms, Refusals refusals = {},
-                  ScriptSetting scripts = {});
+                  ScriptSetting scripts = {}, StoreKind kind = StoreKind::OfRecord);
 
   /// Runs all requests on a store that answers synchronously. `admit(cursor)` is called before each
   /// request, and returns false to abandon the rest of the batch.
@@ -60,6 +63,8 @@ class StringExecution {
 
  private:
   CommandPlan plan_command(const LogRequest& request, Items& items);
+  CommandPlan plan_refusal(const LogRequest& request, std::string_view error, Items& items);
+  void record_dropped_keys(const Cursor& at, Items& items);
   bool needs_value(const CommandPlan& plan) const;
   void record_script(const Cursor& at, std::string_view report, Items& items);
   /// describe_change() and describe_edit() fill in `effect_`, the write that followers will apply.
@@ -72,12 +77,14 @@ class StringExecution {
   const LogWork work_;
   const Expiry restates_before_;
   const Refusals refusals_;
+  const StoreKind kind_;
   LoggedScripts scripts_;
   CommandPlanner planner_;
   LogExecuted result_{.outcome = StoreOutcome::Done};
   Effect effect_;
   std::vector<script::ChangedKey> changes_;
   std::string text_;
+  std::string deletion_;  // The command that runs in place of a refused one.
 };
 
 }  // namespace kvferry::convergence

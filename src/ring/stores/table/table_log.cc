@@ -193,7 +193,7 @@ class TableStore::Rounds : public std::enable_shared_from_this<Rounds> {
         done_(std::move(done)),
         pipeline_(store),
         execution_(work, store.context_.options.is_redis, store.unix_ms(), std::move(refusals),
-                   setting_of_rounds(store.context_.options)),
+                   setting_of_rounds(store.context_.options), StringExecution::StoreKind::Cache),
         unsent_(work.steps),
         answered_(work.steps),
         has_unsent_(unsent_.next()) {}
@@ -331,7 +331,8 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   }
   run_directly(std::move(done), [this, work, refused = std::move(refusals)](Items& items) mutable {
     StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refused),
-                              ScriptSetting::of(context_.options));
+                              ScriptSetting::of(context_.options),
+                              StringExecution::StoreKind::Cache);
     execution.run_all(items, [](const StringExecution::Cursor& /*at*/) { return true; });
     if (!work.hard_state.empty()) {
       set_hard_state(work);

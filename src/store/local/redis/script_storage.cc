@@ -75,7 +75,9 @@ void ScriptStorage::run(script::Words words, std::uint32_t database, resp::Reply
     }
     fetch(store::Key(key));
   }
-  commands_.run(words, database, now_ms_, reply);
+  if (commands_.run(words, database, now_ms_, reply) == StoreCommands::Outcome::Refused) {
+    commands_.drop_overwritten(words, database, now_ms_);
+  }
 }
 
 void ScriptStorage::on_item(const store::ItemView& view) {

@@ -73,9 +73,8 @@ bool needs_hold(const redis::Command& command, std::span<const std::string_view>
 
 std::string value_size_error(std::uint64_t value_bytes, std::size_t item_bytes_max) {
   return fmt::format(
-      "ERR kvferry: the value is larger than the store takes: it has {} bytes, and an item may "
-      "have {} with its key (item_size_max of 'store')",
-      value_bytes, item_bytes_max);
+      "{}: it has {} bytes, and an item may have {} with its key (item_size_max of 'store')",
+      kValueSizeErrorHead, value_bytes, item_bytes_max);
 }
 
 StoreCommands::Handler StoreCommands::handler_of(const redis::Command& command) {

@@ -208,6 +208,8 @@ class StoreCommands {
 
 /// Returns the error for a value of `value_bytes` in a store whose items may take `item_bytes_max`.
 std::string value_size_error(std::uint64_t value_bytes, std::size_t item_bytes_max);
+inline constexpr std::string_view kValueSizeErrorHead =
+    "ERR kvferry: the value is larger than the store takes";
 
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 inline constexpr std::string_view kNoIntegerError = "ERR value is not an integer or out of range";
