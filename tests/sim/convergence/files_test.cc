@@ -72,7 +72,6 @@ TEST_P(Files, OneFileNeverMovesTheOrderingDatacenter) {
 TEST_P(Files, AFailoverNeedsTheNameInEveryReachableFileOfItsDatacenter) {
   for (const bool is_last_node_down : {false, true}) {
     TwoDatacenters stage(GetParam(), 3);
-    stage.lose_first_datacenter();
     restart_with(stage, 3, "dc1");
     restart_with(stage, 4, "dc1");
     EXPECT_EQ(stage.report(3).ordering.failovers, 0U);
@@ -86,6 +85,20 @@ TEST_P(Files, AFailoverNeedsTheNameInEveryReachableFileOfItsDatacenter) {
     stage.ask(3, Kind::Append, "d");
     EXPECT_EQ(stage.run.violation(), "");
   }
+}
+
+TEST_P(Files, EditedFilesNeverForceAFailover) {
+  TwoDatacenters stage(GetParam(), 3);
+  stage.lose_first_datacenter();
+  for (MemberIndex seat = 3; seat < 6; ++seat) {
+    restart_with(stage, seat, "dc1");
+  }
+  EXPECT_EQ(stage.report(3).ordering.failovers, 0U);
+  EXPECT_THAT(stage.report(3).blocked_by, HasSubstr("`kvferry ring failover --force ADDRESS dc1`"));
+  ASSERT_EQ(refusal_of(stage.node(3).engine()->command({Verb::ForcedFailover, "dc1"})), "");
+  stage.run_for(Seconds(15));
+  stage.ask(3, Kind::Append, "d");
+  EXPECT_EQ(stage.run.violation(), "");
 }
 
 TEST_P(Files, OneOldFileDoesNotUndoAFailoverThatOthersHaveMade) {

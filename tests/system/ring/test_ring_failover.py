@@ -97,17 +97,21 @@ def test_the_old_datacenter_is_fenced_when_it_returns_with_its_old_files(tmp_pat
         assert ask(ring, east[0], "INCR", "n") == 10
 
 
-def test_changed_files_make_a_failover_too(tmp_path):
+def test_changed_files_make_a_failover_too_but_no_forced_one(tmp_path):
     with TwoDatacenters(tmp_path) as ring:
         east, west = ring.start_all().east, ring.west
         assert ask(ring, west[0], "INCR", "n") == 1
-        ring.lose_east()
         for node in west:
             ring.terminate(node)
+        assert ask(ring, east[0], "INCR", "n") == 2
+        ring.lose_east()
+        for node in west:
             ring.start(node, ordering_datacenter="west")
-        ring.wait(lambda: any(each["leader"] for each in ring.report(west[0])["ranges"]), "west leads")
-        assert ask(ring, west[0], "INCR", "n") == 2
+        ring.wait(lambda: "failover --force ADDRESS west`, which loses" in ring.report(west[0])["blocked_by"],
+                  "status asks for a force")
         ring.start_all(east)
+        ring.wait(lambda: all(each["leader"].startswith("west") for each in ring.report(west[0])["ranges"]), "west leads")
+        ring.wait_healthy()
         assert [ask(ring, node, "INCR", "n") for node in ring.nodes] == [3, 4, 5, 6, 7, 8]
 
 

@@ -242,8 +242,8 @@ void Failover::step() {
 }
 
 /// Whether enough nodes' configuration files have the same `ordering_datacenter` as this node's
-/// file to start a failover to the datacenter that it names. One edited file may be a mistake, and
-/// a forced failover can let both sides of a partition serve. All reachable nodes of the named
+/// file to start a failover to the datacenter that it names. One edited file may be a mistake.
+/// All reachable nodes of the named
 /// datacenter must therefore have the same value, and must be a majority of its nodes. Some other
 /// node must also report that its file was edited to this value, because an unedited file may only
 /// be left over from before an earlier failover.
@@ -275,12 +275,11 @@ bool Failover::do_files_agree() const {
 }
 
 /// Starts a failover to the datacenter that `ordering_datacenter` names in the edited configuration
-/// files. If some other datacenter is unreachable, the failover goes ahead without it only after
-/// OrderingFence::period(), because its nodes may only be restarting to load their edited files.
+/// files, once every datacenter can take part. To go on without one loses its last writes, so only
+/// the operator's `failover --force` does that.
 void Failover::follow_file() {
   base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
-  if (next &&
-      (next->abandoned.empty() || node_.environment.now() - adopted_at_ >= fence_.period())) {
+  if (next && next->abandoned.empty()) {
     adopt(std::move(*next));
   }
 }
@@ -342,8 +341,14 @@ bool Failover::may_lack_unordered_writes(const LogRange& range) const {
 std::string Failover::obstacle() const {
   if (follows_file_ && do_files_agree()) {
     const base::Result<Ordering> next = plan(node_.settings.options.ordering_datacenter);
-    return "the files name another ordering_datacenter than before" +
-           std::string(next ? "; wait for the failover" : ", but " + next.error().text());
+    const std::string text = "the files name another ordering_datacenter than before";
+    if (next && !next->abandoned.empty()) {
+      return fmt::format(
+          "{0}, but this node reaches no majority in {1}; bring it back, or stop its nodes and run "
+          "`kvferry ring failover --force ADDRESS {2}`, which loses the writes that only {1} has",
+          text, fmt::join(next->abandoned, " and "), next->datacenter);
+    }
+    return text + (next ? "; wait for the failover" : ", but " + next.error().text());
   }
   if (ordering().stage != Ordering::Stage::Moving) {
     return {};
