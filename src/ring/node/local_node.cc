@@ -167,8 +167,19 @@ void LocalNode::send_in_order(call::Call& call, const Request& request,
                               const LevelOverride& wanted) {
   if (convergence_ != nullptr && is_whole(request)) {
     convergence_->send(call, request, wanted);
+  } else if (!plain_guard_.is_open() && is_whole(request) && !is_shut_) [[unlikely]] {
+    plain_guard_.hold(call, request, wanted);
   } else {
     epochs_.back()->whole.coordinator.send(call, request, wanted);
+  }
+}
+
+void LocalNode::send_plain(call::Call& call, request::RouteRequest& request,
+                           const LevelOverride& wanted) {
+  if (const request::RouteCommand* const command = request.redis()) {
+    coordinator().send(call, *command->ask().request, wanted);
+  } else {
+    coordinator().send(call, request.wire(), wanted);
   }
 }
 
@@ -223,10 +234,11 @@ LocalNode::LocalNode(LocalNodeHost& host, const pool::PoolContext& context,
       channels_(context, store.embedded, store_),
       peers_(*this, context.loop, stats_, channels_.publisher()),
       convergence_(make_convergence(*plan)),
+      plain_guard_(*this, context.loop, context.calls, store_, *plan),
       service_(*this, context.loop, context.calls, stats_,
                convergence_ != nullptr
                    ? convergence_->peer_targets()
-                   : PeerTargets{.store = &store_, .datacenter = &datacenter_target_},
+                   : PeerTargets{.store = &plain_guard_, .datacenter = &datacenter_target_},
                PeerSessionOptions{.is_redis = is_redis(plan->config),
                                   .ring_key = plan->ring_key,
                                   .buffer_bytes = plan->config.buffer_bytes,
@@ -333,6 +345,7 @@ void LocalNode::drain_messages() {
 void LocalNode::shut() {
   is_shut_ = true;
   arrival_timer_.cancel();
+  plain_guard_.shut();
   store_.shut();
   service_.shut();
   drain_timer_.cancel();
@@ -343,7 +356,7 @@ void LocalNode::shut() {
 }
 
 bool LocalNode::is_over() const {
-  return service_.session_count() == 0 && channels_.is_idle() &&
+  return service_.session_count() == 0 && channels_.is_idle() && plain_guard_.is_idle() &&
          (convergence_ == nullptr || convergence_->is_over()) &&
          std::ranges::all_of(
              epochs_, [](const std::unique_ptr<RingEpoch>& epoch) { return epoch->is_idle(); });

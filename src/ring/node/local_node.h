@@ -29,6 +29,7 @@
 #include "ring/node/node_plan.h"
 #include "ring/node/own_store.h"
 #include "ring/node/peer_table.h"
+#include "ring/node/plain_mode_guard.h"
 #include "ring/node/ring_stats.h"
 #include "ring/peer/peer_node.h"
 #include "ring/peer/peer_service.h"
@@ -65,6 +66,7 @@ class LocalNodeHost {
 
 class LocalNode final : private PeerNodeHost,
                         private PeerServiceHost,
+                        private PlainModeHost,
                         private convergence::SessionHost {
  public:
   /// `store` is this node's own store. `host`, the objects that `context` refers to, and the store
@@ -218,6 +220,10 @@ class LocalNode final : private PeerNodeHost,
   // These functions implement convergence::SessionHost.
   Coordinator& coordinator() override { return epochs_.back()->whole.coordinator; }
   convergence::EnginePath& engine_path() override { return *epochs_.back()->versioned; }
+  // These functions implement PlainModeHost.
+  const Peers& present_peers() const override { return epochs_.back()->peers; }
+  void send_plain(call::Call& call, request::RouteRequest& request,
+                  const LevelOverride& wanted) override;
   // This function implements PeerNodeHost.
   void on_peer_changed(PeerNode& node, std::string_view reason) override;
   // These functions implement PeerServiceHost.
@@ -241,6 +247,7 @@ class LocalNode final : private PeerNodeHost,
   net::Timer arrival_timer_{net::Timer::Callback::to<&LocalNode::report_arrivals>(this)};
   DatacenterTarget datacenter_target_{*this};
   std::unique_ptr<convergence::WorkerService> convergence_;  // Null with `convergence: off`.
+  PlainModeGuard plain_guard_;
   PeerService service_;
   net::Timer drain_timer_{net::Timer::Callback::to<&LocalNode::drain_messages>(this)};
   bool is_shut_ = false;

@@ -4,6 +4,7 @@
 // Threads: Any thread may use this code.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -111,6 +112,9 @@ struct NodePlan {
   PeerTuning tuning{};
   /// The state that threads share about the replication engine. Null with `convergence: off`.
   std::shared_ptr<convergence::Hub> convergence{};
+  /// Counts the greetings of peers with convergence, for the workers of a node without it.
+  std::shared_ptr<std::atomic<std::uint32_t>> greetings =
+      std::make_shared<std::atomic<std::uint32_t>>(0);
   /// Whether the node knows the ring's members. False until the seed provider has given its first
   /// valid answer, unless the configuration file has seeds.
   bool knows_members = true;

@@ -17,6 +17,15 @@ inline constexpr std::string_view kMemcacheHello = "delete kvferry:hello:1\r\n";
 inline constexpr std::string_view kMemcacheWelcome = "1\r\n";
 static_assert(kProtocolVersion == 1);
 
+/// A node without convergence finds out with these writes whether a peer versions its writes. They
+/// change nothing, and such a peer answers them with an error that has kVersionedRingText.
+inline constexpr std::string_view kRedisPlainProbe =
+    "*2\r\n$3\r\nDEL\r\n$15\r\nkvferry:plain:1\r\n";
+inline constexpr std::string_view kMemcachePlainProbe = "delete kvferry:plain:1\r\n";
+inline constexpr std::string_view kVersionedRingText =
+    "Peer: this ring versions its writes; set convergence: on in the file of the node that was "
+    "asked";
+
 /// A frame between nodes cannot be empty. So this payload is sent in place of an empty reply, with
 /// which the replication engine refuses a request.
 inline constexpr std::string_view kRefusalPayload = "-";

@@ -17,13 +17,11 @@ bool refuses_plain_writes(const Routing& routing) {
 }
 
 void refuse_plain_write(call::Call& call, const Routing& routing, bool is_redis) {
-  ring::fail_call(
-      call,
-      routing.refuses_requests
-          ? "Peer: a replica is waiting for the other members; see kvferry ring status"
-          : "Peer: this ring versions its writes; set convergence: on in the file of the node "
-            "that was asked",
-      call::not_sent(call::FailureKind::Rejected), is_redis);
+  ring::fail_call(call,
+                  routing.refuses_requests
+                      ? "Peer: a replica is waiting for the other members; see kvferry ring status"
+                      : kVersionedRingText,
+                  call::not_sent(call::FailureKind::Rejected), is_redis);
 }
 
 }  // namespace

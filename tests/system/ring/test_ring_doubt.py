@@ -14,7 +14,7 @@ from support.redis import RedisServer
 from support.ring import engine_in_turn
 
 SLOW = pytest.mark.slow
-WITHOUT_CONVERGENCE = dict.fromkeys(["convergence", "repair_interval"])
+WITHOUT_CONVERGENCE = {"convergence": "off", "repair_interval": None}
 STEP_SECONDS = 60
 
 
@@ -268,7 +268,9 @@ def test_writes_that_a_node_ran_without_convergence_take_no_effect(tmp_path, kin
         ring.wait_state(leader, "off", seen_by=ring.others(leader))
         with ring.strings(leader) as client:
             assert not any([client.set("key:0", b"refused"), client.delete("key:1"), client.set("new", b"refused")])
-        ring.wait_stored({"key:0": b"refused", "key:1": None, "new": b"refused"}, [leader])
+        ring.wait_stored({**values, "new": None}, [leader])
+        with ring.replica(leader) as store:  # A node of an earlier release applies the refused writes to its own store.
+            assert all([store.set("key:0", b"refused"), store.delete("key:1"), store.set("new", b"refused")])
         ring.terminate(leader)
 
         ring.start(leader)
