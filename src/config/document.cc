@@ -149,27 +149,25 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | E-dialect | setting of another dialect |
 | E-dup | duplicate setting, pool, address or server name |
 | E-empty | setting without a value |
-| E-bool, E-num, E-enum, E-tag, E-list, E-type | value of the wrong type |
+| E-bool, E-num, E-enum, E-tag, E-list, E-type | value of the wrong type, such as `false`, `stdout` or a shell's `~` in place of a path |
 | E-range | value out of range, or contradicting another |
 | E-addr, E-server, E-weight | invalid address or server |
 | E-token, E-seed | invalid token or seed of a ring |
 | E-missing | missing required setting |
 | E-unsupported | setting or value that this version lacks |
 | E-acl | invalid user rule |
-| E-env | unset or unusable variable, or malformed `${` |
-| E-file | unreadable file |
+| E-env | unset or unusable variable, malformed `${`, or `${NAME}` in a file whose `kvferry:` lacks `expand_env` |
+| E-file | unreadable file, or a `.yaml` or `.YML` file in a configuration directory |
 | E-lua | script that fails to load or configure (`check` only) |
 | E-tls | unusable certificate, key, CA or cipher list |
 | W10 | weight too small to receive keys |
 | W11 | ketama gives a server a share that is more than 20% off its weight |
 | W12 | no-break space, typographic quote or similar character outside a comment; route with a doubtful number of children |
 | W13 | clamped value in a nutcracker pool |
-| W14 | skipped `.yaml` or `.YML` file in a configuration directory |
 | W15 | setting that others make ineffective |
 | W16 | hash too narrow for its distribution, such as `crc32` with `ketama`; one server gets nearly all keys |
 | W17 | `modula` or `jump` with servers from DNS |
 | W18 | `zone` without a read policy that uses it, or a zone or pattern that matches no server |
-| W19 | `redis_db` beside `redis_auth`, where twemproxy ignores it |
 | W21 | quorum in a datacenter with one rack |
 | W22 | hash with which Dynomite's C nodes place keys differently |
 | W23 | peer port without TLS beside users or during `peer_tls_stage`, or invalid tracing settings of a ring node |
@@ -178,7 +176,6 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W27 | `data_store: noxu` in a ring whose file does not mention `convergence` |
 | W30 | doubtful server entry: a missing dash or comma, an invalid host, or the port of Redis in a memcached pool |
 | W31 | server that is a listener of this process and leads back to its pool |
-| W32 | word such as `false` or `stdout`, or a shell's `~`, in place of a path |
 | W33 | pattern in place of a key prefix, or `default` inside `map` |
 | W34 | a server with an unknown prefix such as `dsn+`; an error with `check --strict` |
 | W40 | secret in a file that others can read |
@@ -192,7 +189,7 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
 | W50 | `maxmemory` of a managed store above the memory of the host or the container (`check` only) |
 | W60 | ineffective `commands` entry for a known command |
-| W70 | `${NAME}` without `expand_env` |
+| W70 | `${NAME}` in a file without `kvferry:`, which takes it as it is written |
 | N01 | `client_connections` applies, unlike in twemproxy |
 | N02 | no `timeout`, so a silent server blocks its clients forever |
 | N03 | old name of a ring's distribution |

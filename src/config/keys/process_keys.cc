@@ -187,8 +187,8 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "expose_keys",
       .type = ValueType::Bool,
       .default_text = "false",
-      .doc = "Whether key reports, the log, `/slowlog` and memcached's slow log show key names "
-             "instead of hashes."},
+      .doc = "Whether key reports, the log, `/slowlog` and memcached's slow log show key names, "
+             "and the log quotes a server's malformed reply."},
      kField<Process, &Process::exposes_keys>},
     {{.name = "hot_keys", .type = ValueType::Mapping, .doc = "See [Hot keys](#hot-keys)."},
      {read_hot_keys, write_hot_keys}},

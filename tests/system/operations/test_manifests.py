@@ -16,7 +16,7 @@ from support.name_server import NameServer
 from support.pod_cluster import WAIT_SECONDS, Cluster, status_of
 from support.process import wait_for
 from support.redis import RedisWire
-from support.trial_node import init_ring
+from support.trial_node import init_ring, without_cluster_clients
 from support.wire import Wire
 
 RINGS = {"ring.yaml": "memory", "ring-durable.yaml": "durable", "ring-redis.yaml": "redis"}
@@ -75,6 +75,7 @@ def test_the_ring_has_the_settings_of_ring_init_and_passes_a_strict_check(tmp_pa
     text = manifest(file)["ConfigMap", "kvferry-ring"]["data"]["kvferry.yml"]
     init_ring(tmp_path / "ring", "--passwords", "--tls", "--store", RINGS[file],
               "10.0.1.2:a:dc1", "10.0.2.2:b:dc1", "10.0.3.2:c:dc1")
+    without_cluster_clients(tmp_path / "ring")
     written = (tmp_path / "ring/10.0.1.2/kvferry.yml").read_text()
     assert settings(text, {"dyn_seeds"}) == settings(written, UNNEEDED_SETTINGS | OMITTED_SETTINGS[file])
 
