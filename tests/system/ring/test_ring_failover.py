@@ -104,7 +104,8 @@ def test_changed_files_make_a_failover_too_but_no_forced_one(tmp_path):
         for node in west:
             ring.terminate(node)
         assert ask(ring, east[0], "INCR", "n") == 2
-        ring.lose_east()
+        for node in east:
+            ring.kill(node)
         for node in west:
             ring.start(node, ordering_datacenter="west")
         ring.wait(lambda: "failover --force ADDRESS west`, which loses" in ring.report(west[0])["blocked_by"],

@@ -177,9 +177,12 @@ bool LocalState::refuse_other_placement(const NodeState& stored, const StoreOpen
 bool LocalState::refuse_unclaimed_keys(const StoreOpening& opening) {
   const MemberList& list = members_.list();
   const ListedMember* const listed = list.find(node_.self());
-  const bool is_newcomer = listed == nullptr ? list.exists()
-                                             : state_.phase < Phase::Switched &&
-                                                   listed->incarnation == state_.incarnation;
+  // The list has the time of a replacement, or else the incarnation with which the node was added.
+  const bool was_just_added =
+      listed != nullptr && state_.phase < Phase::Switched &&
+      (listed->former_addresses.empty() ? listed->incarnation == state_.incarnation
+                                        : listed->incarnation >= state_.incarnation);
+  const bool is_newcomer = was_just_added || (listed == nullptr && list.exists());
   if (opening.has_unclaimed_keys && (is_newcomer || !opening.is_volatile)) {
     on_store_closed(kUnclaimedKeysText);
     return true;
