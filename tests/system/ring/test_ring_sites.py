@@ -78,7 +78,8 @@ def test_the_renewal_of_nearly_expired_keys_makes_no_follower_fetch_them(tmp_pat
 @needs_link
 @on_stores("durable")
 def test_a_site_reads_while_it_catches_up_and_status_shows_its_lag(tmp_path, store):
-    with unordered(sites(tmp_path, store)) as ring, ring.start_all().client(ring.near[0]) as near, ring.client(ring.far[0]) as far:
+    with unordered(sites(tmp_path, store)) as ring, ring.start_all().client(ring.near[0]) as near, \
+            ring.client(ring.far[0]) as far:
         ring.write(ring.near[0], {"price": 5})
         ring.wait_far("price", b"5")
         assert "lag: dc2 is 0." in ring.status(ring.far[0]).stdout
