@@ -85,6 +85,23 @@ std::vector<Door> doors_of(const Model& model, const PoolGraph& graph) {
   return doors;
 }
 
+/// All pools of the cache have the same data, for which this returns null.
+const PoolConfig* data_of(const PoolConfig* pool) noexcept {
+  return is_cache_pool(*pool) ? nullptr : pool;
+}
+
+std::set<const PoolConfig*> data_of_redis_clients(const std::vector<Door>& doors) {
+  std::set<const PoolConfig*> data;
+  for (const Door& door : doors) {
+    for (const PoolConfig* const pool : door.pools) {
+      if ((door.serves_redis && !door.is_lua) || pool->is_redis()) {
+        data.insert(data_of(pool));
+      }
+    }
+  }
+  return data;
+}
+
 std::string ring_store_of(const LoadState& state) {
   const auto found =
       std::ranges::find(state.pool_references, PoolUse::Store, &LoadState::PoolReference::use);
@@ -261,15 +278,7 @@ void LoginCheck::check_memcached_clients() {
                     "'tls'");
     return;
   }
-  const auto data_of = [](const PoolConfig* pool) { return is_cache_pool(*pool) ? nullptr : pool; };
-  std::set<const PoolConfig*> of_redis_clients;
-  for (const Door& door : doors_) {
-    for (const PoolConfig* const pool : door.pools) {
-      if ((door.serves_redis && !door.is_lua) || pool->is_redis()) {
-        of_redis_clients.insert(data_of(pool));
-      }
-    }
-  }
+  const std::set<const PoolConfig*> of_redis_clients = data_of_redis_clients(doors_);
   const auto is_shared = [&](const PoolConfig* pool) {
     return of_redis_clients.contains(data_of(pool));
   };

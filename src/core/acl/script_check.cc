@@ -160,6 +160,18 @@ std::size_t glob_set_bytes(std::string_view glob) noexcept {
   return std::min(at + 1, glob.size());
 }
 
+/// Returns the bytes that a glob's `set` in brackets matches, as the inside of a Lua set.
+std::string lua_members_of(std::string_view set) {
+  std::string members;
+  for (int value = 0; value < 256; ++value) {
+    const auto byte = static_cast<char>(value);
+    if (resp::matches_glob(set, std::string_view(&byte, 1))) {
+      append_lua_literal(byte, members);
+    }
+  }
+  return members;
+}
+
 /// Returns the Lua pattern that matches what `glob` matches, or nothing if no name does.
 std::optional<std::string> lua_pattern_of(std::string_view glob) {
   std::string pattern = "^";
@@ -175,13 +187,7 @@ std::optional<std::string> lua_pattern_of(std::string_view glob) {
       pattern += '.';
     } else if (glob.front() == '[') {
       size = glob_set_bytes(glob);
-      std::string members;
-      for (int value = 0; value < 256; ++value) {
-        const auto byte = static_cast<char>(value);
-        if (resp::matches_glob(glob.substr(0, size), std::string_view(&byte, 1))) {
-          append_lua_literal(byte, members);
-        }
-      }
+      const std::string members = lua_members_of(glob.substr(0, size));
       if (members.empty()) {
         return std::nullopt;
       }

@@ -61,6 +61,15 @@ std::string name_of_this_host() {
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
 }
 
+bool covers_path(std::string_view own, bool may_be_prefix, std::string_view path) {
+  return may_be_prefix && own.ends_with('/') ? path.starts_with(own) : path == own;
+}
+
+void append_allowed_method(const std::string& method, std::string& allowed) {
+  allowed += (allowed.empty() ? "" : ", ") + method;
+  allowed += method == "GET" ? ", HEAD" : "";
+}
+
 }  // namespace
 
 bool is_same_token(std::string_view given, std::string_view token) noexcept {
@@ -257,8 +266,7 @@ http::Response AdminServer::answer(const http::Request& request, const Caller& c
   }
   std::string allowed;
   for (const Route& route : routes_) {
-    const bool is_prefix = route.kind != RouteKind::Exact && route.path.ends_with('/');
-    if (is_prefix ? !request.path.starts_with(route.path) : request.path != route.path) {
+    if (!covers_path(route.path, route.kind != RouteKind::Exact, request.path)) {
       continue;
     }
     if (route.kind == RouteKind::Tree && (request.method == "GET" || request.method == "POST")) {
@@ -270,8 +278,7 @@ http::Response AdminServer::answer(const http::Request& request, const Caller& c
     if (route.method == route_method(request)) {
       return run(route, request, caller);
     }
-    allowed += (allowed.empty() ? "" : ", ") + route.method;
-    allowed += route.method == "GET" ? ", HEAD" : "";
+    append_allowed_method(route.method, allowed);
   }
   if (!allowed.empty()) {
     return {.status = 405,

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/request.h"
@@ -177,7 +178,9 @@ void LocalNode::send_in_order(call::Call& call, const Request& request,
 void LocalNode::send_plain(call::Call& call, request::RouteRequest& request,
                            const LevelOverride& wanted) {
   if (const request::RouteCommand* const command = request.redis()) {
-    coordinator().send(call, *command->ask().request, wanted);
+    const redis::Request* const single = command->ask().request;
+    KVF_CHECK(single != nullptr);  // The guard holds no transaction.
+    coordinator().send(call, *single, wanted);
   } else {
     coordinator().send(call, request.wire(), wanted);
   }

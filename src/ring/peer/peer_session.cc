@@ -90,7 +90,9 @@ void PeerSession::shut(std::string_view reason) {
 
 /// Returns true if `first_input` is to be read as frames without TLS.
 bool PeerSession::open(std::string_view first_input) {
-  const PeerPortTls tls = *std::exchange(opening_tls_, std::nullopt);
+  KVF_CHECK(opening_tls_.has_value());
+  const PeerPortTls tls = std::move(*opening_tls_);
+  opening_tls_.reset();
   opening_timer_.cancel();
   if (!net::begins_tls(first_input)) {
     if (!tls.is_required()) {

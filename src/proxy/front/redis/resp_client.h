@@ -193,6 +193,7 @@ class RespClient final : public RespConnection {
   bool needs_script_check() const;
   void note_script(const redis::Command& command);
   void renew_script_rules();
+  void renew_check_argument();
   void attach_script_rules(call::Call& call);
 
   // CLIENT PAUSE and MONITOR: resp_console.cc.

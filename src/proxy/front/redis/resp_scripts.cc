@@ -69,16 +69,7 @@ void RespClient::run_checked_script(const redis::Command& command, Args args) {
     if (has_body) {
       host->keep_script(args[1]);
     }
-    renew_script_rules();
-    // A SELECT that is queued in a transaction can still fail.
-    const std::array databases = {
-        database_, is_in_multi() ? transaction_->selected().value_or(database_) : database_};
-    if (std::exchange(script_rules_->check_databases, databases) != databases ||
-        script_rules_->check_argument.empty()) {
-      const CommandLimits& limits = limits_or_none(options());
-      script_rules_->check_argument = acl::check_argument(
-          user, limits.denied, may_administer() ? nullptr : &limits.open, databases);
-    }
+    renew_check_argument();
     script = acl::with_check(has_body ? args[1] : *known);
     words[0] = (command.flags & redis::kReadonly) != 0 ? "EVAL_RO" : "EVAL";
     words[1] = script;
@@ -91,6 +82,20 @@ void RespClient::run_checked_script(const redis::Command& command, Args args) {
     run_in_transaction(request);
   } else {
     forward(request);
+  }
+}
+
+void RespClient::renew_check_argument() {
+  renew_script_rules();
+  // A SELECT that is queued in a transaction can still fail.
+  const std::array databases = {
+      database_, is_in_multi() ? transaction_->selected().value_or(database_) : database_};
+  if (std::exchange(script_rules_->check_databases, databases) != databases ||
+      script_rules_->check_argument.empty()) {
+    const CommandLimits& limits = limits_or_none(options());
+    script_rules_->check_argument =
+        acl::check_argument(login_.access().user(), limits.denied,
+                            may_administer() ? nullptr : &limits.open, databases);
   }
 }
 

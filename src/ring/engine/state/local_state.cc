@@ -81,6 +81,11 @@ bool review_opening(const NodeState& stored, LocalStateHost& host, members::Memb
   return has_lost_entries;
 }
 
+/// A store without version records has no keys that it could still hand over.
+PlaceSet outgoing_after_loss(const NodeState& state, const StoreOpening& opening) {
+  return opening.has_records ? state.outgoing : PlaceSet();
+}
+
 /// Returns the text for the warning that the store has lost data. The text is empty for a new
 /// store, and also if the node already distrusts its store and has logged why.
 std::string_view cause_of_loss(bool was_known, const Doubt& doubt) {
@@ -133,7 +138,7 @@ void LocalState::on_store_opened(StoreOpening opening) {
     state_.epoch = epoch_;
     state_.horizon = epoch_;
     state_.synced = {};
-    state_.outgoing = opening_.has_records ? state_.outgoing : PlaceSet();
+    state_.outgoing = outgoing_after_loss(state_, opening_);
   }
   has_loaded_ = true;
   if (!is_intact) {

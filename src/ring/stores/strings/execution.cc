@@ -24,8 +24,12 @@ bool needs_no_key(std::string_view text) {
          (command.key_rule == redis::KeyRule::None && !command.is_write());
 }
 
-/// Whether a cache that gives `reply` to a command with CommandPlan::replaces has deleted its keys.
-bool has_dropped_keys(const LogRequest& request, std::string_view reply) {
+/// Whether a store that has refused a command with `reply` has deleted the command's keys.
+bool has_dropped_keys(StringExecution::StoreKind kind, const CommandPlan& plan,
+                      const LogRequest& request, std::string_view reply) {
+  if (kind != StringExecution::StoreKind::Cache || !plan.replaces) {
+    return false;
+  }
   return reply.starts_with("SERVER_ERROR object too large") ||
          (reply.starts_with('-') && reply.substr(1).starts_with(local::kValueSizeErrorHead)) ||
          (request.keys.size() == 1 && reports_full_store(reply));
@@ -175,7 +179,7 @@ void StringExecution::run(const Cursor& at, const CommandPlan& plan, Items& item
   }
   if (!planner_.proves_change(plan, reply)) {
     result_.is_full = result_.is_full || reports_full_store(reply);
-    if (kind_ == StoreKind::Cache && plan.replaces && has_dropped_keys(request, reply)) {
+    if (has_dropped_keys(kind_, plan, request, reply)) {
       record_dropped_keys(at, items);
     }
     return;

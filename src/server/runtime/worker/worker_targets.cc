@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "store/durable/database.h"
+
 namespace kvferry::runtime {
 namespace {
 

@@ -242,11 +242,10 @@ void Failover::step() {
 }
 
 /// Whether enough nodes' configuration files have the same `ordering_datacenter` as this node's
-/// file to start a failover to the datacenter that it names. One edited file may be a mistake.
-/// All reachable nodes of the named
-/// datacenter must therefore have the same value, and must be a majority of its nodes. Some other
-/// node must also report that its file was edited to this value, because an unedited file may only
-/// be left over from before an earlier failover.
+/// file to start a failover to the datacenter that it names. One edited file may be a mistake. All
+/// reachable nodes of the named datacenter must therefore have the same value, and must be a
+/// majority of its nodes. Some other node must also report that its file was edited to this value,
+/// because an unedited file may only be left over from before an earlier failover.
 bool Failover::do_files_agree() const {
   const std::string& name = node_.settings.options.ordering_datacenter;
   std::size_t members = 0;
