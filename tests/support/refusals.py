@@ -54,8 +54,10 @@ class RedisSurvey:
         self._server = self._clients[0]
         self._has_only_strings = running.setup.way.has_only_strings
         self._intended = intended_differences()
+        self._of_same_form = ABOUT_USERS | ({"object|encoding"} if self._has_only_strings else set())
         if running.setup.way.store:
             self._intended.update(intended_differences("### Requests that a ring answers otherwise"))
+            self._of_same_form.add("acl|users")  # Only the server has taken ACL SETUSER.
 
     def run(self) -> Survey:
         found = Survey({}, [], [])
@@ -87,10 +89,10 @@ class RedisSurvey:
         if name == "exec":
             yield [("MULTI",), ("INCR", "number"), ("EXEC",)]
         for words in WRITTEN[name].requests if name in WRITTEN else ():
-            if name_of(words) == name:
-                yield [*preparing, words]
-            else:
+            if name_of(words) != name:
                 preparing.append(words)
+            elif name != "eval" or self._keys_of(words):  # An ordinary script has keys.
+                yield [*preparing, words]
         if has_keys(name) and self._server.value("COMMAND", "INFO", name) != [None]:
             chosen = random.Random(name)
             yield from ([by_chance(name, key, chosen)] for _ in range(TRIES) for key in KEYS_OF_EACH_TYPE)
@@ -134,7 +136,7 @@ class RedisSurvey:
         ours = self._converse(1, requests)
         wanted, got = theirs[-1], ours[-1]
         found.errors.extend(reply for reply in ours if reply.startswith(b"-"))
-        if is_alike(name, wanted, got) or (name in ABOUT_USERS and wanted[:1] == got[:1]):
+        if is_alike(name, wanted, got) or (name in self._of_same_form and wanted[:1] == got[:1]):
             return
         if got.startswith(b"-"):
             found.refusals[name] = form_of(name, got)

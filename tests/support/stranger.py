@@ -97,7 +97,7 @@ class Stranger:
         """Starts a kvferry for each port, with and without TLS, whose seeds name that port as the owner of all keys."""
         def try_port(port: int, keys: str, own: int) -> set:
             file = self.folder / f"{own}.yml"
-            file.write_text(f"other: {{datacenter: dc1, rack: a, tokens: '1', listen: '127.0.0.1:{own}', convergence: off, "
+            file.write_text(f"other: {{datacenter: dc1, rack: a, tokens: '1', listen: '127.0.0.1:{own}', "
                             f"dyn_listen: '{self.host.address}:{own + 1}', stats_listen: '127.0.0.1:{own + 2}', timeout: 300, "
                             f"servers: ['127.0.0.1:{own + 3}:1'], dyn_seeds: ['{target.address}:{port}:a:dc1:0']{keys}}}\n")
             file.with_suffix(".log").unlink(missing_ok=True)

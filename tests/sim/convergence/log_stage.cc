@@ -14,6 +14,7 @@ Layout real_layout(std::size_t racks, std::size_t remote_racks) {
   if (remote_racks > 0) {
     layout.datacenters.emplace_back(remote_racks, 1);
     layout.settings.options.ordering_datacenter = "dc0";
+    layout.settings.options.orders_remote_writes = false;  // The scripts need unordered writes.
   }
   return layout;
 }

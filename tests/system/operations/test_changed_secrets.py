@@ -122,7 +122,7 @@ def test_each_kind_of_connection_logs_in_with_the_current_token(kvferry, redis_s
     server = redis_server("--requirepass", OLD_TOKEN)
     direct = server.client(OLD_TOKEN)
     proxy = kvferry(one_worker(pool("main", [server.port], protocol="redis", server_auth="file:%s" % token_file,
-                                    check_interval="20ms", check_timeout="30s", timeout="30s")))
+                                    check_interval="20ms", check_timeout="30s", timeout="30s", on_gap="resubscribe")))
     client, subscriber, tracker = (redis_wire(proxy.port(), version=3) for _ in range(3))
     assert client.value("SET", "k", "v") == tracker.value("CLIENT", "TRACKING", "on") == b"OK"
     assert tracker.value("GET", "k") == b"v" and subscriber.value("SUBSCRIBE", "news")[2] == 1

@@ -141,6 +141,6 @@ def test_config_show_reads_back_the_file_of_a_ring_node(tmp_path):
     file.write_text("ring: {listen: 'h:1', store: own}\nown: {protocol: store}\n")
     done = run("config", "show", "-c", file)
     assert done.returncode == 0, done.stderr
-    assert b"  read_consistency: DC_ONE\n" in done.stdout
+    assert b"  read_consistency: DC_QUORUM\n" in done.stdout
     file.write_bytes(done.stdout)
     assert run("config", "show", "-c", file).stdout == done.stdout

@@ -56,7 +56,8 @@ def test_a_file_of_kvferry_must_say_whether_it_expands(tool):
 
 def test_each_file_decides_for_itself(tool):
     first = ON + "  slowlog_us: ${KVF_A}\n"
-    shown = tool("config show", first, ON + POOL + "  timeout: ${KVF_A}ms\n", "kvferry:\n  expand_env: false\n  run_as: ${KVF_A}\n", KVF_A="77").stdout
+    last = "kvferry:\n  expand_env: false\n  run_as: ${KVF_A}\n"
+    shown = tool("config show", first, ON + POOL + "  timeout: ${KVF_A}ms\n", last, KVF_A="77").stdout
     assert "slowlog_us: 77\n" in shown and "timeout: 77ms\n" in shown and 'run_as: "${KVF_A}"\n' in shown
 
 

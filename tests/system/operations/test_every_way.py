@@ -193,7 +193,7 @@ def test_a_store_names_its_limits(running):
         longest = "k" * STORE_KEY_BYTES_MAX
         assert client.command("SET", longest, "x") == b"+OK\r\n" and client.value("DEL", longest) == 1
         assert client.command("SET", longest + "k", "x") == b"-ERR kvferry: a key has at most 4096 bytes\r\n"
-        is_cache = running.setup.way.name == "cache"
+        is_cache = running.setup.way.name in ("cache", "memory_ring")
         expect_limit(client, "large", largest, largest + 1, limit, "item_size_max", drops_old_value=is_cache)
         assert client.value("SETRANGE", "large", largest - 1, "x") == largest
         for words in (("APPEND", "large", "x"), ("SETRANGE", "large", largest, "x"), ("SETBIT", "large", largest * 8, 1),

@@ -66,7 +66,7 @@ def test_the_flags_and_the_file_describe_the_same_store(redis_wire, tmp_path, cl
 
 def test_the_store_has_the_listed_commands_and_no_others_for_data(client):
     table = COMMANDS.read_text().partition("| Group | Commands |")[2].partition("\n\n")[0]
-    listed = set(re.findall(r"`(\w+)`", table.lower()))
+    listed = {name.replace(" ", "|") for name in re.findall(r"`([\w ]+?)`(?= )", table.lower())}
     client.command("AUTH", "secret")
     served = set()
     for row in csv.DictReader((ROOT / "src/core/protocol/redis_commands/commands.csv").read_text().splitlines()):

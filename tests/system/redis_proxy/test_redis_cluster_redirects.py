@@ -100,8 +100,8 @@ def test_wide_pipelined_splits_do_not_fill_a_link(kvferry, cluster, connect):
 def test_what_a_cluster_cannot_do_is_refused(kvferry, cluster, connect):
     client = connect(kvferry(cluster_pool(cluster)).port())
     first, second = (cluster.key_on(cluster.primaries[0], prefix) for prefix in "xy")
-    for words, error in ((("RENAME", first, second), b"-CROSSSLOT"), (("SELECT", 1), b"-ERR"), (("SWAPDB", 0, 1), b"-ERR"),
-                         (("MOVE", first, 1), b"-ERR MOVE is not allowed in cluster mode")):
+    for words, error in ((("RENAME", first, second), b"-CROSSSLOT"), (("SWAPDB", 0, 1), b"-ERR"),
+                         (("MOVE", first, 1), b"-ERR MOVE is not allowed in cluster mode"), (("SELECT", 1), b"-ERR")):
         assert client.command(*words).startswith(error), words
     replies = pipeline(client, [("SELECT", 0), ("MULTI",), ("GET", first), ("GET", second), ("EXEC",)])
     assert [str(reply).split()[0] for reply in replies[3:]] == ["CROSSSLOT", "EXECABORT"]

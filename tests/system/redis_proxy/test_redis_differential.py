@@ -23,7 +23,7 @@ from support.redis import RedisServer, RedisWire, inline, request
 from support.redis_comparison import is_alike, parts_of
 from support.redis_pair import Pair, RING_INTENDED, SEED, converse, differences_of, told, whole
 from support.redis_requests import CONTAINERS, NEWER, ROWS, WRITTEN, Mix, name_of, requests_for
-from support.refusals import form_of, listed_refusals
+from support.refusals import form_of, listed_refusals, text_of
 from support.ways import REDIS, WAYS
 
 MIX_COMMANDS = int(os.environ.get("KVFERRY_DIFFERENTIAL_COMMANDS", "20000"))
@@ -82,6 +82,8 @@ def judge(intended, name: str, differences, count: int):
 @pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] != "refused"])
 def test_is_answered_alike(pair, name):
     requests = requests_for(name, random.Random("%d %s" % (SEED, name)))
+    if pair.is_ring and name.startswith("acl|"):  # A ring refuses to create the user that such a row prepares.
+        requests = [words for words in requests if name_of(words) in (name, "acl|deluser") or "judge" not in map(text_of, words)]
     differences, count, served = [], 0, 0
     for send, some in ((whole, requests), (byte_by_byte, requests[:FEW]), (as_lines, requests[:FEW]))[:1 if pair.is_ring else None]:
         theirs, ours = pair.ask(some, send)

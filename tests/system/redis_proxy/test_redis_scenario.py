@@ -95,7 +95,7 @@ def fixture_pool_of_two(io, tmp_path_factory):
     try:
         # A busy machine must not look like a dead server.
         proxy = Kvferry(folder, pool("main", [server.port for server in servers], protocol="redis", timeout=30000,
-                                     backoff_max="%dms" % BACKOFF_MAX_MS), io)
+                                     backoff_max="%dms" % BACKOFF_MAX_MS, on_gap="resubscribe"), io)
         try:
             yield proxy.port(), servers[0]
         finally:

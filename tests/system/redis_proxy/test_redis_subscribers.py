@@ -80,7 +80,8 @@ def test_a_subscriber_keeps_its_connection_when_the_mode_changes(kvferry, redis_
 @pytest.mark.parametrize("loss", ["connection", "server"])
 def test_a_subscriber_that_may_miss_a_message_is_closed(kvferry, redis_server, redis_wire, verb, loss):
     server = redis_server()
-    subscriber = subscriber_of(redis_wire, kvferry(pool("main", [server.port], protocol="redis", timeout="30s")).port(), verb=verb)
+    port = kvferry(pool("main", [server.port], protocol="redis", timeout="30s")).port()
+    subscriber = subscriber_of(redis_wire, port, verb=verb)
     if loss == "server":
         server.kill()
     else:

@@ -15,6 +15,7 @@ from support.faulty_ring import store_frozen, upgraded_in_place
 from support.kvferry import ROOT, program, run
 from support.managed_ring import ManagedRing, ServerProcess, processes_in, server_program
 from support.process import Process, wait_for
+from support.trial_node import without_cluster_clients
 
 ONE_HOST = ("a:dc1",)
 STARTED = "started the server"
@@ -237,6 +238,7 @@ def test_a_missing_program_fails_the_start_and_the_strict_check(ring, node, tmp_
 def test_valkey_is_preferred_unless_redis_has_written_the_files(ring, node):
     valkey, redis = server_program("valkey9"), server_program("reference")
     node.edit("  managed_program: %s\n" % ring.program, "")
+    without_cluster_clients(node.home.parent)
     with tarfile.open(ROOT / "tests/data/managed/format1.tar.gz") as archive:
         archive.extractall(node.data)
     for expected, keys in ((redis, [b"jobs"]), (valkey, [])):

@@ -161,14 +161,17 @@ def test_the_port_has_the_users_and_tls_of_listen_and_its_own_address_behind_nat
 
         outer = {("127.0.1.1", first.named_port), ("nat", 7002), ("127.0.0.1", third.named_port)}
         ring.wait_healthy().wait_preferred_leaders().wait(lambda: addresses() == outer, "the Sentinel names the outer addresses")
-        assert redis.Redis("127.0.0.1", third.client_port, **options).acl_setuser("default", enabled=True, passwords="+secret")
+        users = "kvferry:\n  users: ['user default on >secret ~* &* +@all']\n"
+        without_store_port = re.sub("(protocol: store), listen: '.*?'", r"\1", ring.config(third))
+        third.server.reload(without_store_port.replace("kvferry:\n", users))
 
         def is_refused():
             with contextlib.suppress(redis.AuthenticationError):
                 return not redis.Redis("127.0.0.1", third.named_port, **options).ping()
             return True
 
-        assert is_refused() and redis.Redis("127.0.0.1", third.named_port, password="secret", **options).set("k", "v")
+        ring.wait(is_refused, "the port asks for the password")
+        assert redis.Redis("127.0.0.1", third.named_port, password="secret", **options).set("k", "v")
 
 
 def nodes_used_after_a_failover(ring, cleanup) -> set:

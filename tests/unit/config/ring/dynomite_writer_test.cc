@@ -65,7 +65,7 @@ constexpr std::string_view kFullNode = R"(ring:
   peer_tls_cert: a.crt
   peer_tls_key: a.key
   peer_tls_ca: ca.crt
-  peer_tls_profiles: {west: {cert: w.crt, key: w.key}}
+  peer_tls_profiles: {west: {cert: w.crt, key: w.key, ca: w-ca.crt}}
   mbuf_size: 1024
   ordering_datacenter: west
   ordering_lease: 7s

@@ -131,6 +131,9 @@ TEST_P(RespClientTest, RefusesWhatIsLongerThanIsKept) {
   Peer& client = connect();
   client.send(request({"MSET", "a", value, "b", value}) +
               request({"ECHO", std::string(400'000, 'e')}) + request({"PING"}));
+  ASSERT_TRUE(wait_for_redis(1));  // The listener serves a cache, which drops the old values.
+  EXPECT_EQ(redis_.held[0].bytes, request({"DEL", "a", "b"}));
+  redis_.reply(0, ":2\r\n");
   ASSERT_TRUE(run_until([&] { return client.data.ends_with("+PONG\r\n"); }));
   // The size in the first error is what had arrived by then.
   const std::string head =
@@ -139,7 +142,7 @@ TEST_P(RespClientTest, RefusesWhatIsLongerThanIsKept) {
   EXPECT_TRUE(client.data.starts_with(head));
   EXPECT_EQ(client.data.substr(head.size() + std::string_view("300001").size()),
             tail + head + "400025" + tail + "+PONG\r\n");
-  EXPECT_EQ(redis_.held.size(), 0U);
+  EXPECT_EQ(redis_.held.size(), 1U);
 }
 
 TEST_P(RespClientTest, AnswersInTheVersionThatWasAskedFor) {

@@ -1,5 +1,6 @@
 #include "proxy/pool/redis/redis_block.h"
 
+#include "proxy/pool/redis/key_placer.h"
 #include "tests/unit/proxy/pool/redis/redis_pool_rig.h"
 
 namespace kvferry::pool::redis_block_test {
@@ -195,7 +196,7 @@ TEST_P(RedisBlockTest, KeysOfTwoBackendsDoNotJoin) {
   EXPECT_EQ(join({"GET", key(0)}, place), "CROSSSLOT Keys in request don't hash to the same slot");
   EXPECT_EQ(join({"DEL", key(1), key(0)}, place),
             "CROSSSLOT Keys in request don't hash to the same slot");
-  EXPECT_EQ(join({"EVAL", "return 1", "0"}, place), "");
+  EXPECT_EQ(join({"EVAL", "return 1", "0"}, place), kKeylessError);
   EXPECT_EQ(join({"SORT", key(1), "BY", "w_*"}, place),
             "ERR BY option of SORT denied in Cluster mode.");
   EXPECT_EQ(join({"PUBLISH", key(1), "m"}, place), "");

@@ -1,5 +1,6 @@
 #include "proxy/pool/redis/redis_scripts.h"
 
+#include "proxy/pool/redis/key_placer.h"
 #include "tests/unit/proxy/pool/redis/redis_pool_rig.h"
 
 namespace kvferry::pool::redis_scripts_test {
@@ -334,8 +335,7 @@ TEST_P(RedisScriptsTest, WithoutKeysTheyRunWhereTheOptionSays) {
   EXPECT_EQ(all.bytes, ":5\r\n");
   options_.redis.keyless_scripts = backend::KeylessScripts::Refuse;
   pool_->apply(snapshot_ = snapshot());
-  const std::string refusal =
-      "-ERR kvferry: a script without keys is refused by the proxy (pool p)\r\n";
+  const std::string refusal = "-" + std::string(kKeylessError) + " (pool p)\r\n";
   EXPECT_EQ(send(eval).bytes, refusal);
   EXPECT_EQ(send({"FCALL", "f", "0"}).bytes, refusal);
 }

@@ -402,6 +402,7 @@ TEST_P(RedisSplitTest, ScriptsWithBadKeyCountsAreRefusedAsAServerDoes) {
 }
 
 TEST_P(RedisSplitTest, AScriptWithoutKeysGoesToTheFirstBackendThatIsUp) {
+  options_.redis.keyless_scripts = backend::KeylessScripts::First;
   make(2);
   send({"EVAL", "return 1", "0"});
   send({"EVAL", "return 1", "0"});
