@@ -10,11 +10,11 @@ Layout real_layout(std::size_t racks, std::size_t remote_racks) {
   Layout layout{.datacenters = {std::vector<std::size_t>(racks, 1)},
                 .settings = {.segment_bits = 4}};
   layout.settings.options.is_on = true;
+  layout.settings.options.orders_remote_writes = false;  // Some scripts need unordered writes.
   layout.settings.options.repair_interval = base::Millis(1'000);
   if (remote_racks > 0) {
     layout.datacenters.emplace_back(remote_racks, 1);
     layout.settings.options.ordering_datacenter = "dc0";
-    layout.settings.options.orders_remote_writes = false;  // The scripts need unordered writes.
   }
   return layout;
 }
