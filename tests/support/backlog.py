@@ -33,7 +33,7 @@ PAUSE_SECONDS = 0.02
 FSYNC_MS = 400
 VERSION_DB = 15
 # A second node in rack a takes over the keys of this hash tag.
-TAG = "{work}"  # A node that is added to a rack takes over this slot.
+TAG = "{tasks}"
 KEY, ACTIVE, ROUNDS = TAG + "backlog", TAG + "active", TAG + "rounds"
 KINDS = ["list", "hash", "set", "zset", "stream"]
 

@@ -7,6 +7,7 @@ import pytest
 from support.backlog import KEY, KEY_BYTES, KINDS, MAXMEMORY, BacklogRing, ask_store, changes, console_of
 from support.faulty_ring import store_frozen
 from support.ring_backup import succeeds
+from support.trial_node import without_cluster_clients
 from support.trial_ring import crashed
 
 REFUSAL = "the store refuses writes"
@@ -61,6 +62,8 @@ USUAL_EVENTS = {"list": [stall, replacement, backup], "hash": [death, addition],
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_ring_heals_under_load_after_each_event(tmp_path, io, kind):
     with BacklogRing(tmp_path, io, maxmemory=MAXMEMORY) as ring:
+        for files in (ring.folder / "step0").iterdir():
+            without_cluster_clients(files)  # With that hash, the node that is added takes the key over.
         ring.start_all().fill_key(kind).fill_pages()
         for event in EVENTS if os.environ.get("KVFERRY_SLOW") else USUAL_EVENTS[kind]:
             print("event:", event.__name__)
