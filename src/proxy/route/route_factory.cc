@@ -21,7 +21,7 @@
 #include "proxy/route/keys/regions_route.h"
 #include "proxy/route/near_route.h"
 #include "proxy/route/passing_routes.h"
-#include "proxy/route/rename_route.h"
+#include "proxy/route/rename/rename_route.h"
 #include "proxy/route/replicating_routes.h"
 #include "proxy/route/selecting_routes.h"
 #include "proxy/route/tiers/redis_ttl_route.h"

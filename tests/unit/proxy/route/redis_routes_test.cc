@@ -3,7 +3,7 @@
 
 #include "proxy/route/failover_routes.h"
 #include "proxy/route/passing_routes.h"
-#include "proxy/route/rename_route.h"
+#include "proxy/route/rename/rename_route.h"
 #include "proxy/route/replicating_routes.h"
 #include "proxy/route/route_tree.h"
 #include "proxy/route/selecting_routes.h"

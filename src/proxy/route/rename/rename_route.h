@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "proxy/route/renamed_listing.h"
+#include "proxy/route/rename/renamed_listing.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {

@@ -1,4 +1,4 @@
-#include "proxy/route/rename_route.h"
+#include "proxy/route/rename/rename_route.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "proxy/route/renamed_listing.h"
+#include "proxy/route/rename/renamed_listing.h"
 
 #include <array>
 #include <vector>
