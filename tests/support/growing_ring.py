@@ -96,7 +96,8 @@ class GrowingRing(TrialRing):
         def agreed():
             first, *others = [self.ask_cluster_port(node, "CLUSTER", "SLOTS") for node in site.values()]
             primaries = list(dict.fromkeys(site.get(slots[2][0]) for slots in first))
-            if any(other != first for other in others) or {node[0] for slots in first for node in slots[2:]} != set(site):
+            end = 3 if len(primaries) == len(site) else None  # If all running nodes are primaries, a failed one is their replica.
+            if any(other != first for other in others) or {node[0] for slots in first for node in slots[2:end]} != set(site):
                 return None
             # The maps may all date from before the last election, so they are compared with the logs.
             return set(map(name_of, primaries)) == set(map(expected, self.report(primaries[0])["ranges"])) and primaries

@@ -177,6 +177,17 @@ def test_each_primary_of_uneven_racks_has_a_replica_even_if_too_few_are_left(tmp
         assert replicas() == [[second], [second]]
 
 
+def test_a_restarted_node_shows_a_replica_from_its_first_reply_on_even_if_all_others_are_down(tmp_path, io):
+    with GrowingRing(tmp_path, io, "durable", options=["--cluster"]) as ring:
+        node, *others = ring.start_all().nodes
+        for each in ring.nodes:
+            ring.kill(each)
+        ring.start(node)
+        (_, _, *shard), = ring.ask_cluster_port(node, "CLUSTER", "SLOTS")
+        assert [each[0].decode() for each in shard] in [[node.peer_host, other.peer_host] for other in others]
+        assert ring.ask_cluster_port(node, "CLUSTER", "NODES").count(b"slave,fail ") == 2
+
+
 def test_mistakes_get_an_error_that_says_what_to_do(tmp_path):
     init_ring(tmp_path / "plain", "127.0.0.1:a:dc1")
     without_cluster_clients(tmp_path / "plain")

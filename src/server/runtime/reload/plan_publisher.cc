@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <limits>
 #include <string>
 #include <utility>
 
+#include "ring/service/hub.h"
+#include "server/runtime/cluster_map.h"
 #include "server/runtime/listeners/auth_file.h"
 #include "server/runtime/listeners/listener_access.h"
 #include "server/runtime/pools/layout_text.h"
@@ -53,6 +56,28 @@ void limit_requests(const ring::ConvergenceOptions& ring, std::uint64_t memory_l
   if (fitting < options.transactions.bytes_max) {
     options.transactions.bytes_max = fitting;
     options.transactions.bytes_setting = kSetting;
+  }
+}
+
+/// Gives `cluster_listen` the ring's slot map before it accepts a client, because clients keep the
+/// first map that they read. The map comes from the replication engine, which starts when the first
+/// worker adopts a plan, so that worker first gets `plan` without its listeners.
+void add_first_slot_map(const PlanPublisher::Setup& setup, Plan& plan) {
+  const auto port = std::ranges::find_if(
+      plan.listeners, [](const ListenerPlan& one) { return one.service.resp.is_cluster_port; });
+  if (port == plan.listeners.end()) {
+    return;
+  }
+  auto unlistening = std::make_shared<Plan>(plan);
+  unlistening->listeners.clear();
+  const auto adopted = std::make_shared<std::promise<void>>();
+  const std::future<void> started = adopted->get_future();
+  setup.workers.all().front()->apply(unlistening, {}, [adopted] { adopted->set_value(); });
+  started.wait_for(convergence::kEngineAnswerTimeMax);
+  if (const std::optional<convergence::Report> report = setup.ring.convergence_report()) {
+    if (auto map = ClusterMap().review(*report, setup.control.loop->now())) {
+      port->service.resp.cluster = std::move(map);
+    }
   }
 }
 
@@ -114,7 +139,8 @@ void PlanPublisher::release_first_plan() {
 }
 
 void PlanPublisher::publish() {
-  if (version_ != 0 && may_hold_plan_) {
+  const bool is_first = version_ != 0 && may_hold_plan_;
+  if (is_first) {
     // A ring node must answer its peers from the start.
     if (setup_.ring.config() == nullptr && setup_.pools.awaits_first_layout()) {
       return;
@@ -133,6 +159,9 @@ void PlanPublisher::publish() {
     describe_backends(listener);
   }
   describe_access(setup_.model, setup_.ring.config(), plan->listeners, guarded_pools_);
+  if (is_first) {
+    add_first_slot_map(setup_, *plan);
+  }
   const auto& workers = setup_.workers.all();
   auto pending = std::make_shared<std::atomic<std::size_t>>(workers.size());
   const auto on_applied = [this, pending, version = version_] {

@@ -200,9 +200,14 @@ void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   if (nodes.empty()) {
     return;
   }
-  // As in Redis, this reply omits failed replicas. The primaries come first, and keep their
-  // indices.
+  // phpredis crashes when a slot moves away from a primary that it knows without replicas. So this
+  // reply omits failed replicas as Redis does, but keeps one if all have failed. The primaries come
+  // first, and keep their indices.
+  const ClusterNode last = nodes.back();
   std::erase_if(nodes, [](const ClusterNode& node) { return node.is_failed; });
+  if (last.is_failed && !nodes.back().primary) {
+    nodes.push_back(last);
+  }
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::size_t> primaries;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     for (const SlotRun& run : nodes[i].slots) {
@@ -212,8 +217,7 @@ void cluster_slots(const CommandContext& context, CommandArgs /*args*/, ReplyWri
   reply.array(primaries.size());
   for (const auto& [run, primary] : primaries) {
     std::vector<std::size_t> shard = shard_of(nodes, primary);
-    // phpredis crashes when a slot moves away from a primary that it knows without replicas, so
-    // such a primary borrows one. A ring lists its replicas last.
+    // A primary without a replica borrows one.
     if (shard.size() == 1 && nodes.back().primary) {
       shard.push_back(nodes.size() - 1);
     }
