@@ -13,15 +13,17 @@ def worked_stream(key: str, count: int, text: str = "x") -> list:
     ids = ["%d-1" % number for number in range(1, count + 1)]
     return [*(("XADD", key, each, "job", each, "text", text) for each in ids),
             ("XGROUP", "CREATE", key, "workers", 0),
-            ("XREADGROUP", "GROUP", "workers", "one", "COUNT", count - 2, "STREAMS", key, ">"),
+            ("XREADGROUP", "GROUP", "workers", "one", "COUNT", count - 2, "NOACK", "STREAMS", key, ">"),
             ("XGROUP", "CREATE", key, "idle", "$"), ("XGROUP", "CREATE", key, "mail", 0),
-            ("XREADGROUP", "GROUP", "mail", "", "COUNT", count // 2, "STREAMS", key, ">"),
-            ("XGROUP", "CREATECONSUMER", key, "workers", "unemployed"), ("XACK", key, "workers", ids[1]),
-            # Each server takes the time of a read from its own clock, so these claims give all replicas the same times.
-            ("XCLAIM", key, "mail", "", 0, *ids[:count // 2], "TIME", 0, "JUSTID"),
-            *(("XCLAIM", key, "workers", "two" if at % 3 else "one", 0, *ids[at::7],
-               "TIME", 10 ** 12 - at, "RETRYCOUNT", at, "JUSTID")
-              for at in range(7)),
+            ("XREADGROUP", "GROUP", "mail", "", "COUNT", count // 2, "NOACK", "STREAMS", key, ">"),
+            ("XGROUP", "CREATECONSUMER", key, "workers", "unemployed"),
+            # Each server takes the time of a read from its own clock, so claims create the pending entries, with fixed times.
+            # The times ascend, because Redis 8 walks past all entries with a later time for each entry that it claims.
+            ("XCLAIM", key, "mail", "", 0, *ids[:count // 2], "TIME", 0, "FORCE", "JUSTID"),
+            *(("XCLAIM", key, "workers", "two" if at % 3 else "one", 0, *ids[at:count - 2:7],
+               "TIME", 10 ** 12 - at, "RETRYCOUNT", at, "FORCE", "JUSTID")
+              for at in reversed(range(7))),
+            ("XACK", key, "workers", ids[1]),
             ("XDEL", key, ids[4], ids[-1]), ("XTRIM", key, "MINID", ids[3]), ("PEXPIREAT", key, FAR_FUTURE_MS)]
 
 
