@@ -150,7 +150,8 @@ RespSubscriber::RespSubscriber(Session& session, RespClient& client)
       client_(client),
       charge_(client.worker().budget),
       awaited_charge_(client.worker().budget),
-      version_(client.version()) {}
+      version_(client.version()),
+      ask_task_(net::Task::Callback::to<&RespSubscriber::ask_next>(this)) {}
 
 RespSubscriber::~RespSubscriber() {
   client_.client_info().note_subscriptions({});
@@ -238,33 +239,27 @@ RespSubscriber::HubSubscriber& RespSubscriber::subscriber_at(SubscriptionHub& hu
 }
 
 bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& target) {
-  std::vector<Part> parts;
   SubscriptionHub* notifying = nullptr;
   for (const std::string_view name : names) {
-    SubscriptionHub* const hub = target.hub(beginning_of(kind, name));
-    if (hub == nullptr) {
+    if (target.hub(beginning_of(kind, name)) == nullptr) {
       return false;
     }
-    auto part = std::ranges::find(parts, hub, &Part::hub);
-    if (part == parts.end()) {
-      part = parts.insert(part, Part{.hub = hub, .names = {}});
-    }
-    part->names.emplace_back(name);
     if (kind == ChannelKind::Pattern && notifying == nullptr && client_.options().store_db_base) {
       notifying = notification_hub_of(name, target);
     }
   }
-  if (notifying != nullptr && notification_subscriber_ == nullptr) {
-    parts.insert(parts.begin(), Part{.hub = notifying, .names = {}});
-  }
   std::erase_if(hub_subscribers_,
                 [](const auto& hub_subscriber) { return hub_subscriber->hub() == nullptr; });
-  std::ranges::reverse(parts);
-  parts_ = std::move(parts);
+  unasked_.assign(names.begin(), names.end());
   kind_ = kind;
   is_waiting_ = true;
   awaited_charge_.set(subscription_bytes(names));
-  ask_next();
+  if (notifying != nullptr && notification_subscriber_ == nullptr) {
+    notification_subscriber_ = std::make_unique<NotificationEar>(*this, *notifying);
+    notification_subscriber_->start();
+  } else {
+    ask_next();
+  }
   if (is_waiting_) {
     session_.hold(Session::kHub);
   }
@@ -280,16 +275,23 @@ SubscriptionHub* RespSubscriber::notification_hub_of(std::string_view pattern,
              : nullptr;
 }
 
+/// Sends the first unasked name to its hub, with all others of that hub. The hub is looked up only
+/// now, because a reload may have replaced it while an earlier hub was being asked.
 void RespSubscriber::ask_next() {
-  const Part part = std::move(parts_.back());
-  parts_.pop_back();
-  if (part.names.empty()) {
-    notification_subscriber_ = std::make_unique<NotificationEar>(*this, *part.hub);
-    notification_subscriber_->start();
+  const auto hub_of = [this](std::string_view name) {
+    return client_.target().hub(beginning_of(kind_, name));
+  };
+  SubscriptionHub* const hub = hub_of(unasked_.front());
+  if (hub == nullptr) {
+    on_subscribed(std::string("-").append(kNoHubError).append("\r\n"));
     return;
   }
-  const std::vector<std::string_view> names(part.names.begin(), part.names.end());
-  part.hub->subscribe(subscriber_at(*part.hub), kind_, names);
+  std::vector<std::string> asked;
+  for (std::string& name : std::exchange(unasked_, {})) {
+    (hub_of(name) == hub ? asked : unasked_).push_back(std::move(name));
+  }
+  const std::vector<std::string_view> names(asked.begin(), asked.end());
+  hub->subscribe(subscriber_at(*hub), kind_, names);
 }
 
 void RespSubscriber::on_joined(const call::Channel& channel) {
@@ -303,20 +305,21 @@ void RespSubscriber::on_joined(const call::Channel& channel) {
 }
 
 void RespSubscriber::on_subscribed(std::string_view error) {
-  if (error.empty() && !parts_.empty()) {
-    ask_next();
-    return;
-  }
-  parts_.clear();
-  is_waiting_ = false;
-  awaited_charge_.set(0);
   // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
   text.append(error);
-  if (session_.phase_ == Session::Phase::Open) {
+  if (session_.phase_ == Session::Phase::Open && !text.empty()) {
     session_.write(text);
   }
   publish_counts();
+  if (error.empty() && !unasked_.empty()) {
+    // The next hub may be a route's view of this one, which must not be called from its callback.
+    client_.loop().defer(ask_task_);
+    return;
+  }
+  unasked_.clear();
+  is_waiting_ = false;
+  awaited_charge_.set(0);
   session_.unhold(Session::kHub);
 }
 

@@ -5,7 +5,7 @@
 // Messages are written between whole replies (Session::push).
 //
 // If routes lead channels to several pools, the client has one HubSubscriber at the hub of each.
-// SUBSCRIBE asks the hubs in turn, and is answered after the last one.
+// SUBSCRIBE asks the hubs in turn, and each one's confirmations are written when they arrive.
 //
 // A hub delivers the published messages of one pool or store, and an HubSubscriber is a subscriber
 // there.
@@ -23,6 +23,7 @@
 
 #include "core/base/memory_budget.h"
 #include "core/call/subscriptions.h"
+#include "core/net/loop.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "proxy/front/redis/ring_notifications.h"
 
@@ -34,6 +35,9 @@ namespace kvferry::front {
 
 class RespClient;
 class Session;
+
+inline constexpr std::string_view kNoHubError =
+    "ERR kvferry: this listener does not support subscriptions to this channel";
 
 class RespSubscriber final : private RingNotifications::Sink {
  public:
@@ -63,11 +67,6 @@ class RespSubscriber final : private RingNotifications::Sink {
  private:
   class HubSubscriber;
   class NotificationEar;
-  /// The names that the current SUBSCRIBE has yet to send to one hub.
-  struct Part {
-    call::SubscriptionHub* hub;
-    std::vector<std::string> names;  // It is empty for the NotificationEar.
-  };
 
   // RingNotifications::Sink
   void deliver(call::MessageText& message) override;
@@ -101,8 +100,9 @@ class RespSubscriber final : private RingNotifications::Sink {
   bool is_over_ = false;      // The client has exceeded its output limit, and will be closed.
   bool is_waiting_ = false;   // A hub has yet to confirm.
   call::ChannelKind kind_{};  // The kind of the current SUBSCRIBE.
-  std::vector<Part> parts_;   // The next part is last.
-  std::string joined_;        // The confirmations so far.
+  std::vector<std::string> unasked_;  // The names that it has yet to send to a hub.
+  net::Task ask_task_;
+  std::string joined_;  // The confirmations of the current hub.
 };
 
 }  // namespace kvferry::front

@@ -68,7 +68,7 @@ void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter
     stats().memory_refusals.add(1);
     reply.error(kMemoryError);
   } else if (!subscriber_->subscribe(kind_of(command), args.subspan(1), target())) {
-    reply.error("ERR kvferry: this listener does not support subscriptions to this channel");
+    reply.error(kNoHubError);
   }
 }
 
