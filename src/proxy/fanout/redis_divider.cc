@@ -21,6 +21,11 @@ namespace {
 constexpr std::string_view kSeveralPoolsError =
     "ERR kvferry: cannot scan across pools; use a listener that has only one pool";
 
+/// The channel of PUBLISH is routed like a key.
+bool has_channel(const redis::Request& request) {
+  return &request.command == &request::publish_command() && request.args.size() > 1;
+}
+
 void start_parts(call::CallPool& calls, Call& call, const redis::Request& request,
                  std::span<Target* const> targets, std::span<const std::uint32_t> way_of_key) {
   RedisParts::start(calls, call, request, {.way_count = targets.size(), .way_of_key = way_of_key},
@@ -59,11 +64,8 @@ void RedisDivider::send_by_keys(Call& call, const redis::Request& request) {
   const redis::KeyOutcome outcome =
       redis::find_keys(request.command, request.args, request.arg_count, keys_);
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
-    // The request has no keys, or is malformed, which any server can report. A channel is routed
-    // like a key.
-    const bool has_channel =
-        &request.command == &request::publish_command() && request.args.size() > 1;
-    const std::string_view key = has_channel ? request.args[1] : std::string_view();
+    // The request has no keys, or is malformed, which any server can report.
+    const std::string_view key = has_channel(request) ? request.args[1] : std::string_view();
     send_to(ways_.find_way(request.command, key), call, request::RedisCommandOrBlock(request));
     return;
   }
@@ -120,6 +122,9 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
 
 std::string_view RedisDivider::find_one_way(const redis::Request& request, Target*& way) {
   redis::find_keys(request.command, request.args, request.arg_count, keys_);
+  if (has_channel(request)) {
+    keys_.add(1, 0);
+  }
   for (const redis::KeyPlace& key : keys_.all()) {
     Target* const target = ways_.find_way(request::exec_command(), request.args[key.index]);
     if (target == nullptr) {
@@ -147,7 +152,7 @@ std::string_view RedisDivider::join(const redis::Request& request, call::BlockPl
   if (place.way != nullptr && place.way != way) {
     return request::kApartError;
   }
-  const std::string_view error = way->join(request, place);
+  const std::string_view error = has_channel(request) ? "" : way->join(request, place);
   place.way = way;
   return error;
 }
