@@ -44,12 +44,14 @@ def _whole_lines(file: Path) -> list:
 class JobQueue:
     """One worker and one producer of a framework in QUEUES. Jobs are numbered from 0 in the order of their submission."""
 
+    PROGRAMS = QUEUES
+
     def __init__(self, framework: str, folder: Path, url: str, **variables):
         self.submitted = 0
         self.job_log = folder / "jobs"
         self.worker = self._producer = None
         self.restarts_worker = False  # Whether wait() acts as the worker's service manager.
-        self._name, self._folder = QUEUES[framework], folder
+        self._name, self._folder = self.PROGRAMS[framework], folder
         self._variables = {"REDIS_URL": url, "JOB_LOG": str(self.job_log), **variables}
         self._program = clients.program_of(FOLDER / self._name, folder)
         for name in ("jobs", "jobs.seconds", "outcomes", "worker.log", "producer.log"):

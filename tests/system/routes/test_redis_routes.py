@@ -164,7 +164,7 @@ def test_watched_keys_and_commands_that_wait(kvferry, two, redis_wire):
     assert value_of(client.receive_reply()) == [b"a:list", b"v"]
     client.send(request("BLPOP", "old:list", 5))
     assert other.value("RPUSH", "old:list", "v") == 1
-    assert value_of(client.receive_reply()) == [b"new:list", b"v"], "replies have the names of the server"
+    assert value_of(client.receive_reply()) == [b"old:list", b"v"]
     assert client.command("BLPOP", "a:list", "old:list", 1).startswith(b"-CROSSSLOT ")
     client.expect_in_step()
 

@@ -1,8 +1,8 @@
-// RenameRoute replaces a prefix in the keys of Redis commands before it forwards them.
+// RenameRoute replaces a prefix in the keys and channels of Redis commands before it forwards them,
+// and gives the replies and messages the client's names.
 //
-// KEYS and SCAN return the client's names. Other replies are not changed, so the key names in those
-// of XREAD and LMPOP are the backend's. If the route confines its clients to a prefix, it refuses
-// the commands that would read or delete the keys outside it.
+// It refuses what it cannot rename exactly. If the route confines its clients to a prefix, it also
+// refuses the commands that would read or delete the keys outside it.
 //
 // Threads:  It is used on one worker.
 #pragma once
@@ -10,9 +10,9 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <utility>
 
-#include "proxy/route/rename/renamed_listing.h"
+#include "proxy/route/rename/renamed_request.h"
+#include "proxy/route/rename/renaming.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {
@@ -40,8 +40,9 @@ class RenameRoute final : public WaitingRoute {
   const Renaming renaming_;
   std::unique_ptr<Child> child_;
   mutable std::string located_key_;  // Used within locate() only.
+  std::string join_refusal_;         // The text that join() has last returned.
   /// A reusable buffer. It is null while a request is sent, as its reply may start another one.
-  std::unique_ptr<request::RouteCommand> spare_ = std::make_unique<request::RouteCommand>();
+  std::unique_ptr<RenamedRequest> spare_ = std::make_unique<RenamedRequest>();
 };
 
 }  // namespace kvferry::route
