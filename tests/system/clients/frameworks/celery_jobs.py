@@ -29,10 +29,19 @@ def check():
     assert [list(reply.values()) for reply in app.control.ping(timeout=60, limit=1)] == [[{"ok": "pong"}]]
 
 
+def enqueue():
+    job_steps.enqueue_input(lambda number: square.apply_async([number], task_id=job_steps.job_id(number)))
+
+
+def results():
+    for number in job_steps.job_numbers():
+        assert app.AsyncResult(job_steps.job_id(number)).get(timeout=30) == number ** 2
+
+
 def work():
     # The default is one process for each core, which would make the number of prefetched jobs depend on the machine.
     app.worker_main(["worker", "--concurrency=2"])
 
 
 if __name__ == "__main__":
-    {"work": work, "enqueue": lambda: job_steps.enqueue_input(square.delay), "check": check}[sys.argv[1]]()
+    {"work": work, "enqueue": enqueue, "check": check, "results": results}[sys.argv[1]]()

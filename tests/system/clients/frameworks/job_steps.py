@@ -9,6 +9,15 @@ def record(number):
         log.write("%d\n" % number)
 
 
+def job_id(number):
+    """Returns None, which lets the framework choose, unless JOB_ID is set."""
+    return "%s-%d" % (os.environ["JOB_ID"], number) if "JOB_ID" in os.environ else None
+
+
+def job_numbers():
+    return range(int(sys.argv[2]))
+
+
 def enqueue_input(enqueue):
     for number in map(int, sys.stdin):
         try:
