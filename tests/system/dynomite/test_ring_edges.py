@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from support import redis_programs
-from support.faulty_ring import MANY_COMMANDS, FaultyRing, frozen, store_frozen
+from support.faulty_ring import ELECTION_SECONDS, MANY_COMMANDS, FaultyRing, frozen, store_frozen
 from support.redis import RedisServer, ReplyError, request, value_of
 from support.ring import engine_in_turn
 
@@ -160,22 +160,28 @@ def test_followers_that_are_late_for_a_renewal_can_still_lead(ring):
         ring.wait(lambda: client.value("GET", "other") == b"1", "two nodes of three serve")
 
 
-def test_stores_that_restart_together_revive_no_half_of_a_transaction(ring):
+@pytest.mark.parametrize("is_killed_late", [False, True])
+def test_stores_that_restart_together_revive_no_half_of_a_transaction(ring, is_killed_late):
     padding = "x" * 10_000  # Its size tells the transaction from whatever else the leader sends to its store.
     leader = ring.leader()
     followers = ring.others(leader)
     with ring.client(leader) as client:
         assert [client.value("MSET", "from", 100, "to", 100), client.value("WAIT", 2, 0)] == [b"OK", 2]
-        with store_frozen(ring, leader):
+        # Running followers would replace a leader whose store is frozen. Until it is killed, that node would then pass the
+        # transaction on to its successor, which would commit it.
+        with frozen(ring, followers[0]), frozen(ring, followers[1]), store_frozen(ring, leader):
             client.send(b"".join(request(*words) for words in [["MULTI"], ["DECRBY", "from", 30], ["INCRBY", "to", 30],
                                                                ["EXISTS", padding], ["EXEC"]]))
             ring.wait(lambda: unread_bytes(leader.store) > len(padding), "the transaction has reached the store")
+            if is_killed_late:
+                time.sleep(2 * ELECTION_SECONDS)
             ring.kill(leader)
     ring.wait_stored({"to": b"130"}, [leader])
     with ring.client(followers[0]) as client:
         ring.wait(lambda: client.value("SET", "from", 101) == b"OK", "the others go on")
     for node in followers:
         ring.terminate(node)
+        assert ring.contents(node)["to"] == (b"100", -1), "the transaction has not been committed"
     for node in ring.nodes:
         with node.store.client() as store:
             assert store.value("SAVE") == b"OK"
