@@ -9,6 +9,7 @@
 #include "config/reader.h"
 #include "config/routes/route_reader.h"
 #include "config/syntax/scalar.h"
+#include "proxy/route/traits/route_table.h"
 
 namespace kvferry::config {
 namespace {
@@ -300,6 +301,49 @@ std::string route_kinds_table() {
   return out;
 }
 
+std::string_view handling_word(route::Handling handling) {
+  switch (handling) {
+    case route::Handling::Pass:
+      return "pass";
+    case route::Handling::First:
+      return "first";
+    case route::Handling::Rewrite:
+      return "rewrite";
+    case route::Handling::Absent:
+      return "";
+    case route::Handling::Refuse:
+      break;
+  }
+  return "**refuse**";
+}
+
+std::string route_traits_tables() {
+  std::string out =
+      "\nSome requests depend on more than the keys that they name. These are their traits:\n"
+      "\n| trait | requests |\n|---|---|\n";
+  std::string head = "| route |";
+  std::string rule = "|---|";
+  for (const route::TraitColumn& column : route::trait_columns()) {
+    out += fmt::format("| {} | {} |\n", column.title, column.commands);
+    head += fmt::format(" {} |", column.title);
+    rule += "---|";
+  }
+  out += fmt::format(
+      "\nA route passes such a request on like any other, sends it only to its first child, "
+      "[rewrites it](commands.md#through-routes), or refuses it before it runs.\nThe first row "
+      "that "
+      "describes a route applies.\n\n{}\n{}\n",
+      head, rule);
+  for (const route::RouteRow& row : route::route_rows()) {
+    out += fmt::format("| `{}`{}{} |", row.name, row.condition.empty() ? "" : " ", row.condition);
+    for (const char letter : row.handlings) {
+      out += fmt::format(" {} |", handling_word(route::Handling{letter}));
+    }
+    out += "\n";
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string configuration_document() {
@@ -311,6 +355,7 @@ std::string configuration_document() {
                          section.note.empty() ? "" : " ", section.note, kTableHead);
     } else if (!std::exchange(has_route_table, true)) {
       out += route_kinds_table();
+      out += route_traits_tables();
       out += "\n| route | argument | type | default | meaning |\n|---|---|---|---|---|\n";
     }
     for (const KeyInfo* const key : section.keys) {

@@ -85,7 +85,12 @@ class Hooks::TagTarget final : public route::RoutingTarget {
     stats.commands[static_cast<std::size_t>(request.command)].add(1);
     hook->send(call, request);
   }
-  void serve(Call& call, const request::RedisCommandOrBlock& ask) override;
+  void serve(Call& call, const request::RedisCommandOrBlock& ask) override {
+    hooks_.order_.send(call, ask, entrance_);
+  }
+  call::RedisPinPtr pin(Call& call, const redis::Request& request, call::PinUse use) override {
+    return hooks_.order_.order_pin(RoutingTarget::pin(call, request, use));
+  }
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
 
   void set_table(const Table& table);
@@ -94,9 +99,25 @@ class Hooks::TagTarget final : public route::RoutingTarget {
   RedisHooks& redis_hooks() { return redis_hooks_; }
 
  private:
+  /// Takes the Redis requests whose turn has come.
+  class Entrance final : public route::RoutingTarget {
+   public:
+    explicit Entrance(TagTarget& owner) : owner_(owner) {}
+    void serve(Call& call, const request::RedisCommandOrBlock& ask) override {
+      owner_.note_scripts(ask);
+      owner_.run_hook(call, ask);
+    }
+
+   private:
+    TagTarget& owner_;
+  };
+
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
+  void note_scripts(const request::RedisCommandOrBlock& ask);
+  void run_hook(Call& call, const request::RedisCommandOrBlock& ask);
 
   Hooks& hooks_;
+  route::ClientOrder::Next entrance_ = std::make_shared<Entrance>(*this);
   Table table_{};
   std::bitset<memcache::kCommandCount> refused_;  // These have no hook in `table_`.
   RedisHooks redis_hooks_;
@@ -115,7 +136,14 @@ void Hooks::TagTarget::set_table(const Table& table) {
   }
 }
 
-void Hooks::TagTarget::serve(Call& call, const request::RedisCommandOrBlock& ask) {
+void Hooks::TagTarget::note_scripts(const request::RedisCommandOrBlock& ask) {
+  if (hooks_.scripts_ && ask.command().sole_key == 0) [[unlikely]] {
+    ask.request != nullptr ? hooks_.scripts_->note(*ask.request)
+                           : hooks_.scripts_->note(*ask.block);
+  }
+}
+
+void Hooks::TagTarget::run_hook(Call& call, const request::RedisCommandOrBlock& ask) {
   if (call::Target* const pool = hooks_.channel_pool_of(ask)) [[unlikely]] {
     hooks_.stats_.requests.add(1);
     ask.send(call, *pool);
@@ -195,8 +223,17 @@ call::Target* ChannelPools::find(std::string_view channel) const {
   return found == entries_.end() ? nullptr : found->pool;
 }
 
-Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats)
-    : calls_(calls), local_(local), stats_(stats), passed_gets_(loop, calls, stats) {}
+Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats,
+             route::RoutesShared* shared)
+    : calls_(calls),
+      local_(local),
+      stats_(stats),
+      passed_gets_(loop, calls, stats),
+      order_(loop, calls.budget()) {
+  if (shared != nullptr) {
+    scripts_.emplace(shared->scripts);
+  }
+}
 
 Hooks::~Hooks() {
   clear();

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,10 +27,13 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/net/loop.h"
+#include "core/protocol/redis_commands/script_notes.h"
 #include "lua/hookable.h"
 #include "lua/passed_gets.h"
 #include "lua/redis_hooks.h"
 #include "lua/script_stats.h"
+#include "proxy/route/order/client_order.h"
+#include "proxy/route/routes_shared.h"
 
 namespace kvferry::lua {
 
@@ -87,8 +91,9 @@ class ChannelPools {
 class Hooks {
  public:
   /// `local` is the embedded store, which serves the commands that have no hook.
-  /// All arguments must outlive this object.
-  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats);
+  /// All arguments must outlive this object. `shared` may be null.
+  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats,
+        route::RoutesShared* shared);
   ~Hooks();
   Hooks(const Hooks&) = delete;
   Hooks& operator=(const Hooks&) = delete;
@@ -120,6 +125,8 @@ class Hooks {
   bool has_buffer_room() const {
     return limits_.buffer_bytes_max == 0 || stats_.buffer_bytes.get() <= limits_.buffer_bytes_max;
   }
+  /// Orders the requests of Redis clients for the native routes.
+  route::ClientOrder& order() { return order_; }
   /// Releases all hooks.
   void clear();
 
@@ -139,6 +146,8 @@ class Hooks {
   call::Target& local_;
   ScriptStats& stats_;
   PassedGets passed_gets_;
+  route::ClientOrder order_;
+  std::optional<redis::ScriptNotes> scripts_;
   RequestLimits limits_;
   std::map<std::string, Table> tables_;  // As attached, by tag.
   std::map<std::string, RedisAttachments> redis_attached_;

@@ -10,7 +10,8 @@
 #include "lua/stack.h"
 #include "lua/worker_state.h"
 #include "proxy/pool/mcp/mcp_pool.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
+#include "proxy/route/routes_shared.h"
 
 namespace kvferry::lua {
 
@@ -48,7 +49,12 @@ void NativeHook::add_child(const route::RouteChild& child, Hookable* hookable) {
 
 route::RouteSetup NativeHook::setup() {
   route::RouteSetup setup{
-      .loop = state_.loop(), .calls = state_.calls(), .host = *this, .children = {}};
+      .loop = state_.loop(),
+      .calls = state_.calls(),
+      .host = *this,
+      .children = {},
+      .order = &state_.hooks().order(),
+      .scripts = state_.routes() != nullptr ? &state_.routes()->scripts : nullptr};
   for (const Child& child : children_) {
     setup.children.push_back(child.route);
   }
@@ -59,15 +65,16 @@ bool NativeHook::build() {
   if (!route::receives_replies(options.spec.kind)) {
     watch_logged_pools();
   }
-  route_ = route::make_route(options.spec, setup(),
-                             {.seed = state_.draw_random(),
-                              .bucket = options.shared_bucket,
-                              .near_space = options.near_space,
-                              .near_stores = state_.near_stores(),
-                              .clock = state_.clock(),
-                              .writes = state_.writes()});
+  route_ = route::make_route(
+      options.spec, setup(),
+      {.seed = state_.draw_random(),
+       .bucket = options.shared_bucket,
+       .near_space = options.near_space,
+       .near_stores = state_.near_stores(),
+       .clock = state_.clock(),
+       .writes = state_.routes() != nullptr ? &state_.routes()->writes : nullptr});
   if (route_ != nullptr) {
-    own_ = route_->as_child();
+    own_ = route::child_of(*route_, options.spec, setup().children, false);
   }
   return route_ != nullptr;
 }
@@ -118,7 +125,7 @@ void NativeHook::serve(Call& call, const request::RedisCommandOrBlock& ask) {
   state_.stats().active.add(1);
   hold();
   call.outer_sink = std::exchange(call.sink, this);
-  route_->serve(call, ask);
+  ask.send(call, *route_);
 }
 
 std::string_view NativeHook::join(const redis::Request& request, call::BlockPlace& place) {

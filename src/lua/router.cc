@@ -11,6 +11,7 @@
 #include "lua/redis_command_selector.h"
 #include "lua/stack.h"
 #include "lua/worker_state.h"
+#include "proxy/route/traits/request_traits.h"
 
 namespace kvferry::lua {
 
@@ -33,10 +34,20 @@ Hookable* Router::CommandMap::find(memcache::Command command) const {
   return exact != nullptr ? exact : for_storage;
 }
 
+constexpr std::string_view kNoStripError =
+    "ERR kvferry: a router with strip = true cannot rename the keys in a reply or a pattern; use "
+    "the route rename of a YAML file";
+
 RedisStripper::RedisStripper(std::string prefix, const RedisAttachments& hooks)
     : prefix_(std::move(prefix)), hooks_(hooks) {}
 
 void RedisStripper::serve(call::Call& call, const request::RedisCommandOrBlock& ask) {
+  using enum route::RequestTrait;
+  const route::RequestTraits traits = route::traits_of(ask);
+  if ((traits & (bit_of(NamesKeys) | bit_of(HiddenKeys))) != 0) [[unlikely]] {
+    request::refuse_redis(call, kNoStripError);
+    return;
+  }
   const RedisHook hook = hooks_.find(ask.command());
   request::RouteCommand stripped;
   stripped.borrow(ask);

@@ -41,7 +41,7 @@ class StoreTarget;
 }  // namespace kvferry::local
 
 namespace kvferry::route {
-class WriteGenerations;
+struct RoutesShared;
 }  // namespace kvferry::route
 
 namespace kvferry::lua {
@@ -187,7 +187,7 @@ class WorkerState final : private ConfigObjects {
     // For native routes that need them; all outlive the state.
     const local::StoreTarget* clock = nullptr;
     local::NearStores* near_stores = nullptr;
-    route::WriteGenerations* writes = nullptr;
+    route::RoutesShared* routes = nullptr;
     // Null when nothing is known about Redis clients.
     const RedisClients* redis_clients = nullptr;
   };
@@ -227,7 +227,7 @@ class WorkerState final : private ConfigObjects {
   /// Near caches use these three, which are null if near caches are not available.
   const local::StoreTarget* clock() const { return setup_.clock; }
   local::NearStores* near_stores() const { return setup_.near_stores; }
-  route::WriteGenerations* writes() const { return setup_.writes; }
+  route::RoutesShared* routes() const { return setup_.routes; }
   ScriptStats& stats() { return setup_.stats; }
   NameCounts& names() { return setup_.names; }
   ScriptEvents& events() { return setup_.events; }

@@ -6,6 +6,7 @@ KVFERRY_IO      engines to test, separated by commas (chosen for each file by su
 KVFERRY_REDIS   redis8 or valkey9: the server behind all Redis tests (support/redis_programs.py)
 """
 
+import functools
 import sys
 from pathlib import Path
 
@@ -15,13 +16,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 pytest.register_assert_rewrite("support.memcached_clients", "support.redis_clients")
 
 from support import kvferry as kvferry_support  # noqa: E402
-from support import cpu_report, redis_programs, schedule  # noqa: E402
+from support import cpu_report, redis_programs, redis_route_files, route_files, schedule  # noqa: E402
 from support.fake_backend import FakeBackend  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.mcrouter_mode import McrouterMode  # noqa: E402
 from support.memcached import Memcached  # noqa: E402
 from support.memcached_mode import MemcachedMode  # noqa: E402
 from support.redis import RedisServer, RedisWire  # noqa: E402
+from support.routed_servers import Routed  # noqa: E402
 from support.wire import Wire  # noqa: E402
 
 
@@ -188,6 +190,18 @@ def redis_wire(cleanup):
         cleanup.add(client.close)
         return client
     return connect
+
+
+@pytest.fixture
+def redis_route(kvferry, redis_server, redis_wire):
+    """redis_route(route) starts that route over Redis servers, and returns it as a Routed."""
+    return functools.partial(Routed, kvferry, redis_server, redis_wire, redis_route_files)
+
+
+@pytest.fixture
+def memcached_route(kvferry, memcached, wire):
+    """memcached_route(route) does the same over memcached servers."""
+    return functools.partial(Routed, kvferry, memcached, wire, route_files)
 
 
 @pytest.fixture

@@ -106,11 +106,12 @@ constexpr Key<Entry> kEntryKeys[] = {
 
 // Arguments of routes.
 
-constexpr Key<Draft> kMiss = {{.name = "miss",
-                               .type = ValueType::Bool,
-                               .default_text = "false",
-                               .doc = "Whether other children are consulted after a miss."},
-                              kField<Draft, &RouteSpec::goes_on_after_miss>};
+constexpr Key<Draft> kMiss = {
+    {.name = "miss",
+     .type = ValueType::Bool,
+     .default_text = "false",
+     .doc = "Whether other children are consulted after a read has missed."},
+    kField<Draft, &RouteSpec::goes_on_after_miss>};
 constexpr Key<Draft> kZoneMiss = {{.name = "miss",
                                    .type = ValueType::Bool,
                                    .default_text = "true",
@@ -391,14 +392,17 @@ constexpr RouteKindInfo kKinds[] = {
     {"direct", RouteKind::Direct, kDirectKeys, kNeedsChild, "The route forwards to its child."},
     {"failover", RouteKind::Failover, kFailoverKeys, kNeedsChildren,
      "The route tries its children in order until one succeeds. Errors caused by the request or by "
-     "a limit of kvferry are final, except for the full queue of a server that answers late."},
+     "a limit of kvferry are final, except for the full queue of a server that answers late. A "
+     "write goes on only if it [cannot have run](routes.md#failover)."},
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
      "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
-     "The route sends to all children and returns the first good reply."},
+     "The route sends to all children and returns the first good reply. A Redis write gets that of "
+     "the first child."},
     {"allsync", RouteKind::AllSync, kSyncKeys, kNeedsChildren,
-     "The route waits for all children, and returns the first error in their order, or else the "
-     "last child's reply."},
+     "The route waits for all children, and returns the first error in their order. Otherwise it "
+     "returns the first child's reply to Redis clients, and the last child's to memcached "
+     "clients."},
     {"allasync", RouteKind::AllAsync, kChildrenKeys, kNeedsChildren,
      "The route sends to all children and replies at once, as `null` does."},
     {"allfirst", RouteKind::AllFirst, kChildrenKeys, kNeedsChildren,
@@ -413,7 +417,8 @@ constexpr RouteKindInfo kKinds[] = {
     {"ttl", RouteKind::Ttl, kTtlKeys, kNeedsTtl,
      "The route [overrides or limits](routes.md#expiry-limits) the TTL of items."},
     {"ratelim", RouteKind::RateLimit, kRateLimitKeys, kNeedsLimit,
-     "A token bucket limits the rate. Excess requests get the reply of `null`, or a Redis error."},
+     "A token bucket limits the rate. Excess requests get an error, but memcached's reads get a "
+     "miss."},
     {"nearcache", RouteKind::NearCache, kNearKeys, kNeedsTtl,
      "The route caches its child's replies to reads. Writes through it invalidate them."},
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,

@@ -117,6 +117,13 @@ void RedisDivider::send_to_all(Call& call, const redis::Request& request) {
     request::refuse_redis(call, kSeveralPoolsError);
     return;
   }
+  // No target may run a command that another one refuses.
+  for (Target* const target : targets) {
+    if (const std::string error = target->explain(request).error; !error.empty()) {
+      request::answer_redis_error(call, error);
+      return;
+    }
+  }
   start_parts(calls_, call, request, targets, {});
 }
 

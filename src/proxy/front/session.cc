@@ -82,6 +82,12 @@ void Session::check_again() {
   }
 }
 
+void Session::follow_routes() {
+  if (phase_ == Phase::Open && hold_if_outstanding() && resp_ != nullptr) {
+    resp_->blocking().move();
+  }
+}
+
 /// Returns true if the client waits for messages or log lines, and so may stay silent.
 bool Session::is_listening() const {
   return watcher_ != nullptr || (resp_ != nullptr && resp_->is_subscribed());

@@ -79,6 +79,9 @@ class Session final : public net::StreamHandler,
   void await_first_login();
   /// Makes the next request pass all permission checks, because the listener's options changed.
   void check_again();
+  /// Follows a reload that has changed the listener's routes. Later requests may use other
+  /// connections, so they wait for the outstanding ones. A blocked write moves to the new routes.
+  void follow_routes();
   const PeerAddress& peer() const { return peer_; }
   bool is_counted() const { return is_counted_; }
   bool is_idle_since(base::SteadyTime time) const {

@@ -85,6 +85,13 @@ void Context::send_queued() {
   is_sending_ = false;
 }
 
+void Context::send_now(bool is_awaited) {
+  KVF_CHECK(wait_.kind == Wait::Kind::None);
+  wait_.is_for_all = is_awaited;
+  send_queued();
+  complete_arrived();
+}
+
 void Context::send(std::uint32_t index) {
   Handle& handle = at(index);
   handle.state = State::Active;

@@ -99,6 +99,11 @@ class Context final : public call::ReplySink {
   /// queued, and counts none of their replies.
   bool wait_alone(std::uint32_t handle, request::RouteRequest& request);
 
+  /// Sends the queued requests without a wait. `is_awaited` promises that the client gets no reply
+  /// before all of them are answered.
+  void send_now(bool is_awaited);
+  /// Gives the idle `handle` another target, which serves the same protocols.
+  void set_target(std::uint32_t handle, call::Target& target) { at(handle).target = &target; }
   /// Abandons the wait. Sub-requests in flight continue.
   void cancel_wait();
   /// Makes a complete handle idle, so that it can be sent again.

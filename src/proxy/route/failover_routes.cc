@@ -3,9 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/request/key_effect.h"
+
 namespace kvferry::route {
 
 namespace {
+
+/// The value of RouteRun::mark for a request that only the first child may get.
+constexpr std::uint64_t kFirstOnly = 1;
 
 std::uint32_t child_of_try(const RouteRun& run, std::uint32_t number) {
   return run.order.empty() ? number : run.order[number];
@@ -17,6 +22,22 @@ ErrorClass error_class_of(const request::RouteReply& reply) {
   }
   return reply.failure().kind == call::FailureKind::Timeout ? ErrorClass::Timeout
                                                             : ErrorClass::Connection;
+}
+
+/// A declined Redis write, such as SET NX of a key that exists, has the reply of a miss.
+bool may_miss(const request::RouteRequest& request) {
+  return !request.is_redis() || !request::may_change(request);
+}
+
+/// Returns whether the request may go to another child after `child` has failed to serve it.
+/// memcached's reads that set an expiry time count as reads.
+bool may_repeat(RouteRun& run, std::uint32_t child, bool is_imitation) {
+  const request::RouteRequest& request = run.request();
+  const bool is_exempt =
+      !request.is_redis() && (is_imitation || memcache::is_retrieval(request.command()) ||
+                              request.command() == memcache::Command::Mg);
+  return is_exempt || !request::may_change(request) || run.is_ok(child) ||
+         (run.context().is_complete(child) && may_repeat_write(run.context().reply(child)));
 }
 
 }  // namespace
@@ -32,14 +53,39 @@ FailoverRoute::FailoverRoute(const RouteSetup& setup, const FailoverOptions& opt
 
 void FailoverRoute::start(RouteRun& run) {
   saved_failovers_ = std::min(saved_failovers_ + options_.budget, options_.budget_burst);
-  if (options_.shuffles) {
+  run.order.clear();
+  if (run.request().is_redis() && (traits_of(run.request()) & first_only()) != 0) {
+    run.mark = kFirstOnly;
+  } else if (options_.shuffles) {
     shuffle(run);
+  }
+  if (has_later_holders()) {
+    run.hold_until_settled();
+  } else if (options_.shuffles || run.is_pinned()) {
+    run.hold(Followers::None);
   }
   go_on(run);
 }
 
+call::RedisPinPtr FailoverRoute::pin(call::Call& call, const redis::Request& request,
+                                     call::PinUse use) {
+  return refuses_pin(call, request, use) ? nullptr : pin_any(use);
+}
+
+bool FailoverRoute::may_go_on(RouteRun& run) {
+  if (run.tries == tries_max_ || run.mark == kFirstOnly) {
+    return false;
+  }
+  const bool is_null_next =
+      options_.ends_in_null && child_of_try(run, run.tries) == run.child_count() - 1;
+  if (is_null_next ? run.is_pinned()
+                   : !may_repeat(run, child_of_try(run, run.tries - 1), setup().is_imitation)) {
+    return false;
+  }
+  return run.tries != 1 || spend_budget();
+}
+
 void FailoverRoute::shuffle(RouteRun& run) {
-  run.order.clear();
   for (std::uint32_t i = 0; i < run.child_count(); ++i) {
     run.order.push_back(i);
   }
@@ -54,7 +100,7 @@ void FailoverRoute::shuffle(RouteRun& run) {
 
 void FailoverRoute::go_on(RouteRun& run) {
   for (;;) {
-    if (run.tries == tries_max_ || (run.tries == 1 && !spend_budget())) {
+    if (run.tries != 0 && !may_go_on(run)) {
       answer_without_good(run);
       return;
     }
@@ -63,7 +109,7 @@ void FailoverRoute::go_on(RouteRun& run) {
     }
     const std::uint32_t child = child_of_try(run, run.tries++);
     run.enqueue(child);
-    if (!run.context().wait_for(child, options_.wait)) {
+    if (!run.context().wait_for(child, run.is_pinned() ? std::nullopt : options_.wait)) {
       return;
     }
     if (const auto found = find_answer(run)) {
@@ -95,7 +141,9 @@ bool FailoverRoute::is_good(RouteRun& run, std::uint32_t child) const {
     const memcache::Command command = run.request().command();
     return command != memcache::Command::Delete && command != memcache::Command::Md;
   }
-  return options_.goes_on_after_miss ? run.is_hit(child) : run.is_ok(child);
+  return options_.goes_on_after_miss && may_miss(run.request()) && !run.is_pinned()
+             ? run.is_hit(child)
+             : run.is_ok(child);
 }
 
 std::optional<std::uint32_t> FailoverRoute::find_answer(RouteRun& run) const {
@@ -130,28 +178,44 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
 }
 
 void ZoneFailoverRoute::start(RouteRun& run) {
+  if (has_later_holders()) {
+    run.hold_until_settled();
+  }
   run.enqueue(0);
   if (run.context().wait_for(0, std::nullopt)) {
     on_wait_over(run);
   }
 }
 
+bool ZoneFailoverRoute::is_settled_locally(RouteRun& run) const {
+  return (goes_on_after_miss_ && may_miss(run.request()) ? run.is_hit(0) : run.is_ok(0)) ||
+         run.child_count() == 1 || find_final_error(run.context(), final_errors_) ||
+         !may_repeat(run, 0, setup().is_imitation) ||
+         (run.request().is_redis() && (traits_of(run.request()) & first_only()) != 0);
+}
+
 void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
-  const bool is_good = goes_on_after_miss_ ? run.is_hit(0) : run.is_ok(0);
-  if (run.tries != 0 || is_good || run.child_count() == 1 ||
-      find_final_error(run.context(), final_errors_)) {
+  if (run.tries != 0 || is_settled_locally(run)) {
     answer(run);
     return;
   }
   run.tries = 1;
   host().count(RouteEvent::Repeat);
   run.enqueue_all();  // This skips the first child, which was already tried.
-  if (run.context().wait_until(run.child_count() - 1, WaitMode::FastGood, std::nullopt)) {
+  const WaitMode mode = may_miss(run.request()) ? WaitMode::FastGood : WaitMode::Ok;
+  if (run.context().wait_until(run.child_count() - 1, mode, std::nullopt)) {
     answer(run);
   }
 }
 
 void ZoneFailoverRoute::answer(RouteRun& run) const {
+  // The first zone that has run a write decides, so that two clients cannot both get one lock.
+  for (std::uint32_t i = 0; !may_miss(run.request()) && i < run.child_count(); ++i) {
+    if (run.is_ok(i)) {
+      run.answer_with(i);
+      return;
+    }
+  }
   answer_with_hit_or_final_error(run, goes_on_after_miss_ ? final_errors_ : FinalErrors::Ignore);
 }
 

@@ -1,4 +1,5 @@
-// These routes try other children when one returns an error or, optionally, a miss.
+// These routes try other children when one returns an error or, optionally, a miss. A write goes on
+// only if may_repeat_write() allows it.
 //
 // Source:    docs/routelib.md, "Routes" (route_failover and route_zfailover).
 // Threads:   They are used on one worker.
@@ -32,6 +33,8 @@ struct FailoverOptions {
   /// Each request earns `budget` failovers, of which at most `budget_burst` are saved.
   double budget = 1;
   double budget_burst = 1;
+  /// The last child is a null route, which any failed write may reach, because it stores nothing.
+  bool ends_in_null = false;
 };
 
 /// Tries its children in turn until one gives a good reply. If none does, it returns the last miss,
@@ -45,11 +48,13 @@ class FailoverRoute final : public WaitingRoute {
     const bool awaits_error = !options_.goes_on_after_miss && !options_.deletes_until_found;
     return has_fixed_first && awaits_error ? children().data() : nullptr;
   }
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
  private:
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
 
+  bool may_go_on(RouteRun& run);
   void go_on(RouteRun& run);
   bool spend_budget();
   bool is_good(RouteRun& run, std::uint32_t child) const;
@@ -80,6 +85,7 @@ class ZoneFailoverRoute final : public WaitingRoute {
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
   void answer(RouteRun& run) const;
+  bool is_settled_locally(RouteRun& run) const;
 
   bool goes_on_after_miss_;
   FinalErrors final_errors_;

@@ -16,6 +16,14 @@ bool is_final_error(const request::RouteReply& reply) {
          !call::is_server_state_error(reply.bytes());
 }
 
+bool may_repeat_write(const request::RouteReply& reply) {
+  if (const call::Failure failure = reply.failure()) {
+    return !failure.may_have_run && failure.kind != call::FailureKind::Overload &&
+           failure.kind != call::FailureKind::Rejected;
+  }
+  return call::is_server_closed_error(reply.bytes());
+}
+
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy) {
   for (std::uint32_t i = 0; policy == FinalErrors::Return && i < context.handle_count(); ++i) {
     if (context.class_of(i) == request::ResultClass::Any && is_final_error(context.reply(i))) {

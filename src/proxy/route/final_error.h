@@ -24,6 +24,10 @@ enum class FinalErrors : std::uint8_t { Ignore, Return };
 /// `reply` must be complete.
 bool is_final_error(const request::RouteReply& reply);
 
+/// Returns whether a write with this error may go to another child. It must not have run, and its
+/// server must not serve reads either, which would still return the old value.
+bool may_repeat_write(const request::RouteReply& reply);
+
 /// Returns the first child of `context` whose final error `policy` returns to the client.
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy);
 

@@ -1,5 +1,9 @@
 #include "proxy/route/native_route.h"
 
+#include <algorithm>
+#include <ranges>
+
+#include "core/protocol/redis_commands/block_requests.h"
 #include "core/request/null_answer.h"
 #include "core/request/redis_answers.h"
 
@@ -20,6 +24,70 @@ void apply_quietness(Call& call, const Request& request) {
 }
 
 }  // namespace
+
+NativeRoute::NativeRoute(RouteSetup setup)
+    : setup_(std::move(setup)),
+      refused_(row().traits_with(Handling::Refuse)),
+      first_only_(row().traits_with(Handling::First)),
+      has_later_holders_(
+          std::ranges::any_of(children() | std::views::drop(1), &RouteChild::takes_holds)) {}
+
+std::string_view NativeRoute::find_refusal(const request::RedisCommandOrBlock& ask) {
+  refusal_.clear();
+  const auto is_served = [this](const redis::Request& request) {
+    if (const RequestTraits refused = traits_of(request) & refused_; refused != 0) [[unlikely]] {
+      refusal_ = refusal_text(row(), request.command.name, refused);
+    }
+    return refusal_.empty();
+  };
+  if (ask.request != nullptr) [[likely]] {
+    is_served(*ask.request);
+  } else if ((traits_of(ask) & refused_) != 0) {
+    redis::for_each_request(*ask.block, is_served);
+  }
+  return refusal_;
+}
+
+/// The error is not marked as a failure, so no failover replaces it with another child's reply.
+bool NativeRoute::refuse_for(Call& call, const request::RedisCommandOrBlock& ask,
+                             std::string_view error) {
+  if (error.empty()) [[likely]] {
+    return false;
+  }
+  request::answer_redis_error(call, refusal_line(ask, error));
+  return true;
+}
+
+bool NativeRoute::refuses_pin(Call& call, const redis::Request& request, call::PinUse use) {
+  const RequestTraits refused = traits_of(request, use) & refused_;
+  return refused != 0 && refuse_for(call, request::RedisCommandOrBlock(request),
+                                    refusal_text(row(), request.command.name, refused));
+}
+
+void NativeRoute::send(Call& call, const redis::Request& request) {
+  if (const request::RedisCommandOrBlock ask(request); !refuses(call, ask)) [[likely]] {
+    serve(call, ask);
+  }
+}
+
+void NativeRoute::execute(Call& call, const redis::Block& block) {
+  if (const request::RedisCommandOrBlock ask(block); !refuses(call, ask)) {
+    serve(call, ask);
+  }
+}
+
+call::Explanation NativeRoute::explain(const redis::Request& request) {
+  call::Explanation told = RoutingTarget::explain(request);
+  if (const std::string_view error = row_refusal(request::RedisCommandOrBlock(request));
+      !error.empty()) {
+    told.error = error;
+  }
+  return told;
+}
+
+call::RedisPinPtr NativeRoute::pin(Call& call, const redis::Request& request, call::PinUse use) {
+  return refuses_pin(call, request, use) ? nullptr : RoutingTarget::pin(call, request, use);
+}
 
 void NativeRoute::keep_value(Call& call, const Request& request) const {
   // Count the value only once. For a sub-request, the parent route has counted it. Otherwise the
@@ -61,6 +129,10 @@ void NativeRoute::pass(Call& call, const request::RedisCommandOrBlock& ask,
 }
 
 std::string_view NativeRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  if (const std::string_view error = row_refusal(request::RedisCommandOrBlock(request));
+      !error.empty()) {
+    return error;
+  }
   const bool has_child = !children().empty() && children().front().serves_redis();
   return has_child ? children().front().target->join(request, place) : std::string_view();
 }

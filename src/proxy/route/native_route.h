@@ -6,7 +6,8 @@
 // (RouteRequest::wire), so it always replies. The route sets call.quiet, which decides whether the
 // client sees that reply.
 //
-// Redis commands and transactions arrive at serve(). Their replies are never hidden.
+// Redis commands and transactions arrive at serve(), unless the route's row in route_table.h
+// refuses them. Their replies are never hidden.
 //
 // Source:    docs/routelib.md.
 // Lifetime:  The children and the host must outlive it. It may be destroyed only when every
@@ -15,6 +16,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -25,9 +27,15 @@
 #include "core/request/route_reply.h"
 #include "core/request/route_request.h"
 #include "proxy/route/keys/key_locations.h"
+#include "proxy/route/order/client_order.h"
 #include "proxy/route/route_child.h"
 #include "proxy/route/route_event.h"
 #include "proxy/route/routing_target.h"
+#include "proxy/route/traits/route_table.h"
+
+namespace kvferry::redis {
+class ScriptCache;
+}
 
 namespace kvferry::route {
 
@@ -52,12 +60,18 @@ class RouteHost {
   ~RouteHost() = default;
 };
 
-/// A route copies this, so `loop`, `calls` and `host` must outlive the route.
+/// A route copies this, so what it refers to must outlive the route.
 struct RouteSetup {
   net::Loop& loop;
   call::CallPool& calls;
   RouteHost& host;
   std::vector<RouteChild> children;
+  const RouteRow* row = &passing_row();
+  ClientOrder* order = nullptr;           // Without one, no hold has an effect.
+  redis::ScriptCache* scripts = nullptr;  // Without one, EVALSHA is passed on unchanged.
+  /// The route stands in for one of memcached's route library or of mcrouter, and treats memcached
+  /// requests as that one does.
+  bool is_imitation = true;
 };
 
 inline constexpr std::string_view kBackendFailureLine = "SERVER_ERROR backend failure\r\n";
@@ -71,12 +85,34 @@ inline std::string_view failure_line_of(call::Failure failure) {
 inline constexpr std::string_view kNoAnswerLine =
     "-TIMEOUT kvferry: no reply within this route's timeout; the command may have run\r\n";
 
+/// Returns `error`, as EXEC reports it if `ask` is a transaction.
+inline std::string refusal_line(const request::RedisCommandOrBlock& ask, std::string_view error) {
+  return std::string(ask.is_block() ? "EXECABORT Transaction discarded because of: " : "")
+      .append(error);
+}
+
 class NativeRoute : public RoutingTarget {
  public:
-  explicit NativeRoute(RouteSetup setup) : setup_(std::move(setup)) {}
+  explicit NativeRoute(RouteSetup setup);
 
+  // Each of these first applies the route's row. An override must do so too.
+  using RoutingTarget::send;
+  void send(call::Call& call, const redis::Request& request) final;
+  void execute(call::Call& call, const redis::Block& block) final;
   /// By default a transaction must fit the first child.
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
+  call::Explanation explain(const redis::Request& request) override;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
+
+  /// Returns the error if the route's row refuses `ask`, and otherwise an empty text. The text is
+  /// valid until the next call.
+  std::string_view row_refusal(const request::RedisCommandOrBlock& ask) {
+    return refused_ == 0 ? std::string_view() : find_refusal(ask);
+  }
+  /// Answers `call`, and returns true, if the route's row refuses `ask`.
+  bool refuses(call::Call& call, const request::RedisCommandOrBlock& ask) {
+    return refused_ != 0 && refuse_for(call, ask, find_refusal(ask));
+  }
 
   /// Returns the child that gets a request for `key` unchanged. Returns null if the route has more
   /// to do, or has no such child.
@@ -103,6 +139,18 @@ class NativeRoute : public RoutingTarget {
   /// The default is the first child.
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
+  /// Like refuses(), for the request with which a session asks for a pin.
+  bool refuses_pin(call::Call& call, const redis::Request& request, call::PinUse use);
+  /// Answers `call` with `error`, unless that is empty. Returns whether it has.
+  static bool refuse_for(call::Call& call, const request::RedisCommandOrBlock& ask,
+                         std::string_view error);
+  const RouteRow& row() const { return *setup_.row; }
+  /// Returns the traits of the requests that only the first child may get.
+  RequestTraits first_only() const { return first_only_; }
+  /// Returns whether a child after the first takes holds. If the route sends to that child later,
+  /// it must hold the request itself.
+  bool has_later_holders() const { return has_later_holders_; }
+
   const RouteSetup& setup() const { return setup_; }
   net::Loop& loop() const { return setup_.loop; }
   call::CallPool& calls() const { return setup_.calls; }
@@ -125,7 +173,13 @@ class NativeRoute : public RoutingTarget {
   static void refuse(call::Call& call, const memcache::Request& request, std::string_view line);
 
  private:
+  std::string_view find_refusal(const request::RedisCommandOrBlock& ask);
+
   RouteSetup setup_;
+  RequestTraits refused_;
+  RequestTraits first_only_;
+  bool has_later_holders_;
+  std::string refusal_;
   request::RouteRequest blanked_;  // Used within pass() only.
 };
 

@@ -18,6 +18,8 @@ namespace {
 constexpr std::string_view kWrongCommandLine = "SERVER_ERROR invalid command for route_ttl\r\n";
 constexpr std::string_view kTooLongLine = "SERVER_ERROR request too long for route_ttl\r\n";
 
+constexpr std::string_view kLimitLine =
+    "SERVER_ERROR kvferry: rate limit of this route reached\r\n";
 constexpr std::string_view kLimitError = "OVERLOAD kvferry: rate limit of this route reached";
 constexpr std::string_view kNoTtlError =
     "ERR kvferry: a ttl route supports only memcached commands";
@@ -70,12 +72,20 @@ const RouteChild& RandomRoute::draw() {
   return children()[(state_ >> 32U) % children().size()];
 }
 
+void RandomRoute::hold(Call& call) const {
+  if (setup().order != nullptr) {
+    setup().order->hold_until_reply(call, Followers::None);
+  }
+}
+
 void RandomRoute::send(Call& call, const Request& request) {
+  hold(call);
   pass(call, request, draw());
 }
 
 void RandomRoute::serve(Call& call, const request::RedisCommandOrBlock& ask) {
-  pass(call, ask, draw());
+  hold(call);
+  pass(call, ask, (traits_of(ask) & first_only()) != 0 ? children().front() : draw());
 }
 
 bool RateLimitRoute::take_token() {
@@ -97,8 +107,11 @@ bool RateLimitRoute::lets_pass() {
 void RateLimitRoute::send(Call& call, const Request& request) {
   if (lets_pass()) {
     pass(call, request, children().front());
-  } else {
+  } else if (setup().is_imitation || memcache::is_retrieval(request.command) ||
+             request.command == Command::Mg) {
     answer_null(call, request);
+  } else {
+    refuse(call, request, kLimitLine);
   }
 }
 

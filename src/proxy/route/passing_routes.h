@@ -58,12 +58,14 @@ class RandomRoute final : public NativeRoute {
  private:
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
   const RouteChild& draw();
+  void hold(call::Call& call) const;
 
   std::uint64_t state_;
 };
 
-/// Forwards as many requests as a token bucket allows. It counts the others, and answers them as if
-/// no item existed, or with an error for Redis clients. With `fails_until_limit` it forwards only
+/// Forwards as many requests as a token bucket allows. It counts the others, and answers them with
+/// an error. memcached's reads, and all its requests in an imitation, are answered as if no item
+/// existed. With `fails_until_limit` it forwards only
 /// the requests above the limit.
 class RateLimitRoute final : public NativeRoute {
  public:

@@ -20,9 +20,10 @@
 #include "proxy/route/keys/migrate_route.h"
 #include "proxy/route/keys/regions_route.h"
 #include "proxy/route/near_route.h"
+#include "proxy/route/order/route_pacing.h"
 #include "proxy/route/passing_routes.h"
 #include "proxy/route/rename/rename_route.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
 #include "proxy/route/selecting_routes.h"
 #include "proxy/route/tiers/redis_ttl_route.h"
 #include "proxy/route/tiers/tier_route.h"
@@ -43,7 +44,9 @@ FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& re
           .deletes_until_found = spec.failover.deletes_until_found,
           .error_classes = spec.failover.error_classes,
           .budget = spec.failover.budget,
-          .budget_burst = static_cast<double>(spec.failover.budget_burst)};
+          .budget_burst = static_cast<double>(spec.failover.budget_burst),
+          .ends_in_null = !spec.children.empty() && spec.children.back().kind == RouteKind::Null &&
+                          spec.failover.sticky == Sticky::Off};
 }
 
 /// Returns `children` in a random order in which a child's chance to be first follows its weight.
@@ -135,10 +138,8 @@ std::unique_ptr<NativeRoute> make_near_cache(const RouteSpec& spec, const RouteS
   return std::make_unique<NearRoute>(setup, std::move(store), *resources.clock, options);
 }
 
-}  // namespace
-
-std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
-                                        const RouteResources& resources) {
+std::unique_ptr<NativeRoute> make_kind(const RouteSpec& spec, const RouteSetup& setup,
+                                       const RouteResources& resources) {
   switch (spec.kind) {
     case RouteKind::Pool:
       return nullptr;
@@ -160,7 +161,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
       return std::make_unique<AllAsyncRoute>(setup);
     case RouteKind::Split:
     case RouteKind::AllFirst:
-      return std::make_unique<SplitRoute>(setup, spec.split);
+      return std::make_unique<SplitRoute>(setup, spec.split, spec.kind == RouteKind::Split);
     case RouteKind::Random:
       return std::make_unique<RandomRoute>(setup, resources.seed);
     case RouteKind::Ttl:
@@ -203,6 +204,26 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup&
       return std::make_unique<ChunksRoute>(setup, spec.chunk_bytes, resources.seed);
   }
   return nullptr;
+}
+
+}  // namespace
+
+std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, RouteSetup setup,
+                                        const RouteResources& resources) {
+  // In a script, a bridge passes on the requests that its child understands.
+  const bool is_bypassed = spec.kind == RouteKind::Bridge && setup.children.front().serves_redis();
+  setup.row = is_bypassed ? &passing_row() : &row_of(spec);
+  return make_kind(spec, setup, resources);
+}
+
+RouteChild child_of(NativeRoute& route, const RouteSpec& spec, std::span<const RouteChild> children,
+                    bool is_redis) {
+  RouteChild child = route.as_child();
+  child.takes_holds =
+      takes_holds(spec, is_redis) || std::ranges::any_of(children, &RouteChild::takes_holds);
+  child.renames_keys =
+      spec.kind == RouteKind::Rename || std::ranges::any_of(children, &RouteChild::renames_keys);
+  return child;
 }
 
 bool receives_replies(RouteKind kind) noexcept {

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "proxy/route/final_error.h"
 #include "proxy/route/native_route.h"
@@ -41,8 +42,12 @@ struct RouteResources {
 /// Builds the route that `spec` describes on the children in `setup`; only the kinds that scripts
 /// lack read `spec.children`. Returns null if `spec` names a pool, or if a resource that the route
 /// requires is missing.
-std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, const RouteSetup& setup,
+std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, RouteSetup setup,
                                         const RouteResources& resources);
+
+/// Returns `route`, which was made from `spec` and `children`, as the child of another route.
+RouteChild child_of(NativeRoute& route, const RouteSpec& spec, std::span<const RouteChild> children,
+                    bool is_redis);
 
 /// Whether routes of `kind` receive the replies of their children. The other kinds pass the
 /// client's call on, and so cannot report replies to RouteHost::on_logged_reply().

@@ -6,7 +6,9 @@
 
 #include "core/base/check.h"
 #include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/redis_commands/script_notes.h"
 #include "proxy/fanout/split_get.h"
+#include "proxy/route/order/route_pacing.h"
 #include "proxy/route/tiers/key_mover.h"
 #include "proxy/route/tracking/route_sources.h"
 
@@ -59,6 +61,50 @@ class RouteTree::KeyTarget final : public call::Target {
   RouteTree& tree_;
 };
 
+class RouteTree::Entrance final : public call::Target {
+ public:
+  Entrance(RouteTree& tree, const Setup& setup, const RouteSpec& spec)
+      : tree_(tree), holds_all_(has_ways_by_command(spec)), scripts_(setup.shared.scripts) {}
+
+  void send(call::Call& call, const memcache::Request& request) override {
+    hold(call);
+    if (request.key_count <= 1) [[likely]] {
+      tree_.send_one(call, request);
+    } else if (const RouteChild* leaf = tree_.common_leaf(request)) {
+      leaf->target->send(call, request);
+    } else {
+      fanout::SplitGet::start(tree_.calls_, call, request, std::make_unique<KeyTarget>(tree_));
+    }
+  }
+  void send(call::Call& call, const redis::Request& request) override {
+    if (request.command.sole_key == 0) [[unlikely]] {
+      scripts_.note(request);
+    }
+    serve(call, request::RedisCommandOrBlock(request));
+  }
+  void execute(call::Call& call, const redis::Block& block) override {
+    scripts_.note(block);
+    serve(call, request::RedisCommandOrBlock(block));
+  }
+
+ private:
+  void hold(call::Call& call) const {
+    if (holds_all_) {
+      tree_.order_.hold_until_reply(call, Followers::SameCommand);
+    }
+  }
+  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) {
+    if (!tree_.root().refuses(call, ask)) [[likely]] {
+      hold(call);
+      tree_.divider_.send(call, ask);
+    }
+  }
+
+  RouteTree& tree_;
+  bool holds_all_;
+  redis::ScriptNotes scripts_;
+};
+
 class RouteTree::Builder {
  public:
   Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
@@ -81,14 +127,19 @@ class RouteTree::Builder {
       return children.front();
     }
     Host& host = tree_.hosts_.emplace_back(tree_, counters_of(spec));
-    const RouteSetup setup{
-        .loop = setup_.loop, .calls = setup_.calls, .host = host, .children = std::move(children)};
+    const RouteSetup setup{.loop = setup_.loop,
+                           .calls = setup_.calls,
+                           .host = host,
+                           .children = std::move(children),
+                           .order = &setup_.order,
+                           .scripts = &setup_.shared.scripts,
+                           .is_imitation = setup_.is_imitation};
     tree_.routes_.push_back(make_route(spec, setup, resources));
     KVF_CHECK(tree_.routes_.back() != nullptr);
     if (spec.fill.moves && setup_.move_log != nullptr) {
       add_mover(spec, static_cast<TierRoute&>(*tree_.routes_.back()));
     }
-    return tree_.routes_.back()->as_child();
+    return child_of(*tree_.routes_.back(), spec, setup.children, is_redis);
   }
 
  private:
@@ -138,7 +189,7 @@ class RouteTree::Builder {
             .sources = spec.near.is_tracked
                            ? std::make_shared<RouteSources>(spec.children.front(), setup_.pool)
                            : nullptr,
-            .writes = setup_.writes,
+            .writes = &setup_.shared.writes,
             .final_errors = FinalErrors::Return};
   }
 
@@ -163,7 +214,11 @@ std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::Stead
 }
 
 RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
-    : calls_(setup.calls), divider_(setup.calls, *this), budget_(setup.budget) {
+    : calls_(setup.calls),
+      order_(setup.order),
+      entrance_(std::make_shared<Entrance>(*this, setup, spec)),
+      divider_(setup.calls, *this),
+      budget_(setup.budget) {
   if (spec.kind == RouteKind::Prefixes) {
     prefixes_ = spec.key_prefixes;
   }
@@ -188,7 +243,8 @@ RouteTree::~RouteTree() {
 }
 
 bool RouteTree::is_idle() const {
-  return held_ == 0 && std::ranges::all_of(movers_, &KeyMover::is_idle);
+  return held_ == 0 && entrance_.use_count() == 1 &&
+         std::ranges::all_of(movers_, &KeyMover::is_idle);
 }
 
 void RouteTree::stop_moving() {
@@ -212,16 +268,18 @@ void RouteTree::set_kept(std::size_t bytes) {
   }
 }
 
-void RouteTree::send(call::Call& call, const memcache::Request& request) {
-  if (request.key_count <= 1) [[likely]] {
-    send_one(call, request);
-    return;
+std::string_view RouteTree::join(const redis::Request& request, call::BlockPlace& place) {
+  const std::string_view error = root().row_refusal(request::RedisCommandOrBlock(request));
+  return error.empty() ? divider_.join(request, place) : error;
+}
+
+call::Explanation RouteTree::explain(const redis::Request& request) {
+  call::Explanation told = RoutingTarget::explain(request);
+  if (const std::string_view error = root().row_refusal(request::RedisCommandOrBlock(request));
+      !error.empty()) {
+    told.error = error;
   }
-  if (const RouteChild* leaf = common_leaf(request)) {
-    leaf->target->send(call, request);
-    return;
-  }
-  fanout::SplitGet::start(calls_, call, request, std::make_unique<KeyTarget>(*this));
+  return told;
 }
 
 /// Intercepts the reply to a noreply request, to hide its errors. Routes show them, as memcached's

@@ -1,13 +1,13 @@
 // RouteTree builds and owns the native routes of one RouteSpec. It is the target of a listener with
 // routes.
 //
-//   listener -> RouteTree -> PrefixRoute -> FailoverRoute -> pools, the store
+//   listener -> RouteTree -> ClientOrder -> PrefixRoute -> FailoverRoute -> pools, the store
 //
 // A multi-key get is forwarded whole if all its keys go to one pool, and is otherwise split by key
 // (SplitGet). Redis commands are divided by the routes of their keys (RedisDivider). A tree serves
 // only one of the two protocols.
 //
-// Lifetime:  The pools, counters, buckets and the budget must outlive it.
+// Lifetime:  What its Setup refers to must outlive it.
 // Threads:   It is used on one worker.
 #pragma once
 
@@ -33,7 +33,7 @@
 #include "proxy/route/passing_routes.h"
 #include "proxy/route/route_factory.h"
 #include "proxy/route/route_spec.h"
-#include "proxy/route/write_generations.h"
+#include "proxy/route/routes_shared.h"
 
 namespace kvferry::route {
 
@@ -57,6 +57,8 @@ class RouteTree final : public RoutingTarget,
     net::Loop& loop;
     call::CallPool& calls;
     base::MemoryBudget& budget;  // It is charged for the requests in flight.
+    ClientOrder& order;
+    RoutesShared& shared;
     /// Returns the pool for a name in the spec.
     std::function<call::Target&(std::string_view name)> pool;
     bool is_redis = false;  // The clients of the tree speak Redis, not memcached.
@@ -68,8 +70,8 @@ class RouteTree final : public RoutingTarget,
     /// The stores of near caches, and their clock. Both must outlive the tree.
     local::NearStores* near_stores = nullptr;
     const local::StoreTarget* clock = nullptr;
-    WriteGenerations* writes = nullptr;  // For coalescing routes. Outlives the tree.
-    std::uint64_t seed = 1;              // Seeds random choices.
+    bool is_imitation = false;  // See RouteSetup.
+    std::uint64_t seed = 1;     // Seeds random choices.
     /// Only the one tree that is to move the keys of warm-ups has this log. It outlives the tree.
     base::Log* move_log = nullptr;
   };
@@ -78,12 +80,17 @@ class RouteTree final : public RoutingTarget,
   /// Requires is_idle().
   ~RouteTree() override;
 
-  void send(call::Call& call, const memcache::Request& request) override;
-  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override {
-    divider_.send(call, ask);
+  void send(call::Call& call, const memcache::Request& request) override {
+    order_.send(call, request, entrance_);
   }
-  std::string_view join(const redis::Request& request, call::BlockPlace& place) override {
-    return divider_.join(request, place);
+  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override {
+    order_.send(call, ask, entrance_);
+  }
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
+  call::Explanation explain(const redis::Request& request) override;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request,
+                        call::PinUse use) override {
+    return order_.order_pin(RoutingTarget::pin(call, request, use));
   }
   std::string_view list_sources(std::vector<call::ReachedSource>& sources) override;
   /// Returns true if no request or sub-request is in flight.
@@ -95,6 +102,7 @@ class RouteTree final : public RoutingTarget,
   class Host;
   class Builder;
   class KeyTarget;
+  class Entrance;
 
   // call::ReplySink, for requests with noreply.
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -110,12 +118,15 @@ class RouteTree final : public RoutingTarget,
   void list_ways(const redis::Command& command, std::vector<call::Target*>& targets) override;
 
   void set_kept(std::size_t bytes);
+  NativeRoute& root() const { return *static_cast<NativeRoute*>(root_.target); }
   void send_one(call::Call& call, const memcache::Request& request);
 
   const RouteChild* leaf_of(memcache::Command command, std::string_view key) const;
   const RouteChild* common_leaf(const memcache::Request& request) const;
 
   call::CallPool& calls_;
+  ClientOrder& order_;
+  ClientOrder::Next entrance_;  // It takes the requests whose turn has come.
   std::deque<Host> hosts_;
   std::vector<std::unique_ptr<NativeRoute>> routes_;
   std::vector<std::unique_ptr<KeyMover>> movers_;

@@ -2,6 +2,7 @@
 
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/request/redis_answers.h"
+#include "proxy/route/rename/channel_names.h"
 
 namespace kvferry::route {
 
@@ -36,7 +37,11 @@ call::RedisPinPtr RoutingTarget::pin(call::Call& call, const redis::Request& req
 }
 
 call::SubscriptionHub* RoutingTarget::hub(std::string_view channel) {
-  call::Target* const target = next_target(request::publish_command(), channel);
+  // The notifications about a key come from the servers of that key.
+  const NamePlace place = name_place_of(channel);
+  const std::string_view key =
+      channel.substr(place.part == NamePlace::Part::Channel ? place.at : 0);
+  call::Target* const target = next_target(request::publish_command(), key);
   return target == nullptr ? nullptr : target->hub(channel);
 }
 

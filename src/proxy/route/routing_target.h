@@ -26,14 +26,14 @@ class RoutingTarget : public call::Target {
   virtual void serve(call::Call& call, const request::RedisCommandOrBlock& ask) = 0;
 
   using call::Target::send;
-  void send(call::Call& call, const redis::Request& request) final {
+  void send(call::Call& call, const redis::Request& request) override {
     serve(call, request::RedisCommandOrBlock(request));
   }
-  void execute(call::Call& call, const redis::Block& block) final {
+  void execute(call::Call& call, const redis::Block& block) override {
     serve(call, request::RedisCommandOrBlock(block));
   }
   /// Follows the first key of `request`.
-  call::Explanation explain(const redis::Request& request) final;
+  call::Explanation explain(const redis::Request& request) override;
   /// Requires all keys to have the same next target. The keys of a transaction are routed as EXEC.
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
   /// Follows PUBLISH, with the channel as its key.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -31,7 +32,12 @@ void RouteRun::begin(Call& call, const Request& request) {
   start(call, request.value.size(), {});
 }
 
-void RouteRun::begin(Call& call, const request::RedisCommandOrBlock& ask) {
+void RouteRun::begin(Call& call, const request::RedisCommandOrBlock& ask,
+                     std::shared_ptr<ChildPins> pins) {
+  pins_ = std::move(pins);
+  for (std::uint32_t i = 0; is_pinned() && i < pins_->targets.size(); ++i) {
+    context_.set_target(i, pins_->targets[i]);
+  }
   request_.borrow(ask);
   start(call, ask.bytes().size(), ask.session());
 }
@@ -48,6 +54,23 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   route_.start(*this);
   if (serial_ == serial) {
     request_.keep();  // The run outlives the client's bytes, so it copies them.
+  }
+}
+
+void RouteRun::hold(Followers followers) {
+  if (ClientOrder* const keeper = route_.setup().order) {
+    hold_ = keeper->hold(context_.origin().client, followers);
+  }
+}
+
+void RouteRun::hold_until_settled() {
+  hold(Followers::None);
+  holds_until_settled_ = true;
+}
+
+void RouteRun::end_hold() {
+  if (!holds_until_settled_) {
+    hold_.reset();
   }
 }
 
@@ -95,7 +118,16 @@ void RouteRun::answer_with(std::uint32_t child) {
     answer_failure(call::outcome_unknown(FailureKind::Timeout));
     return;
   }
+  if (is_pinned() && !pins_->chosen) {
+    pins_->chosen = child;
+  }
   answer_like(context_.reply(child));
+}
+
+void RouteRun::refuse(std::string_view text) {
+  std::string line;
+  request::append_error_reply(refusal_line(request_.redis()->ask(), text), line);
+  answer(line, ReplyCode::ServerError, ReplyOrigin::Answerer);
 }
 
 void RouteRun::answer_like(const request::RouteReply& reply) {
@@ -144,6 +176,7 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
   if (const call::Quiet quiet = request_.quietness(); quiet != call::Quiet::No) {
     call.quiet = quiet;  // Otherwise keep what an earlier route may have set.
   }
+  end_hold();
   const std::uint64_t serial = serial_;
   // End the context first, because the answer may start other requests.
   const bool is_settled = context_.end();
@@ -187,6 +220,13 @@ void RouteRun::free() {
   ++serial_;
   context_.reset();
   request_.reset();
+  holds_until_settled_ = false;
+  end_hold();
+  if (const std::shared_ptr<ChildPins> pins = std::move(pins_)) [[unlikely]] {
+    for (std::uint32_t i = 0; i < pins->targets.size(); ++i) {
+      context_.set_target(i, *route_.children()[i].target);
+    }
+  }
   tries = 0;
   mark = 0;
   note = nullptr;
@@ -194,6 +234,68 @@ void RouteRun::free() {
   host.on_dropped(std::exchange(value_bytes_, 0) + std::exchange(reply_bytes_, 0));
   route_.put_back(*this);
   host.let_go();  // This may destroy the route.
+}
+
+class WaitingRoute::Pin final : public call::RedisPin {
+ public:
+  Pin(WaitingRoute& route, std::shared_ptr<ChildPins> pins)
+      : route_(route), pins_(std::move(pins)), runs_all_(pins_->chosen.has_value()) {
+    route_.host().hold();
+  }
+
+  bool is_lost() const override { return pins_->chosen && chosen().is_lost(); }
+  /// Behind a route, the session sends writes outside a transaction to the route, and not here.
+  void send(Call& call, const redis::Request& request) override {
+    pass(call, request::RedisCommandOrBlock(request), pins_->use == call::PinUse::Waiting);
+  }
+  void execute(Call& call, const redis::Block& block) override {
+    pass(call, request::RedisCommandOrBlock(block), true);
+  }
+  void unblock(Call& asker, call::Unblocking how) override {
+    const auto waiting = std::ranges::find(pins_->targets, false, &PinTarget::is_lost);
+    (waiting == pins_->targets.end() ? pins_->targets.front() : *waiting).unblock(asker, how);
+  }
+
+ private:
+  ~Pin() override {
+    // A blocked command fails here, and must find no later child to go on to.
+    for (PinTarget& target : pins_->targets | std::views::reverse) {
+      target.close();
+    }
+    route_.host().let_go();
+  }
+
+  PinTarget& chosen() const { return pins_->targets[pins_->chosen.value_or(0)]; }
+  void pass(Call& call, const request::RedisCommandOrBlock& ask, bool may_write) {
+    if (route_.refuses(call, ask)) {
+      return;
+    }
+    if (!pins_->chosen || (may_write && runs_all_)) {
+      route_.take_run().begin(call, ask, pins_);
+    } else {
+      ask.send(call, chosen());
+    }
+  }
+
+  WaitingRoute& route_;
+  std::shared_ptr<ChildPins> pins_;
+  bool runs_all_;  // Each write gets a run, and not only the first request.
+};
+
+call::RedisPinPtr WaitingRoute::pin_first(call::RedisPinPtr first, call::PinUse use) {
+  auto pins = std::make_shared<ChildPins>(ChildPins{.use = use, .chosen = 0});
+  pins->targets.emplace_back(std::move(first));
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the pointer owns it
+  return call::RedisPinPtr(new Pin(*this, std::move(pins)));
+}
+
+call::RedisPinPtr WaitingRoute::pin_any(call::PinUse use) {
+  auto pins = std::make_shared<ChildPins>(ChildPins{.use = use});
+  for (const RouteChild& child : children()) {
+    pins->targets.emplace_back(*child.target, use);
+  }
+  // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): the pointer owns it
+  return call::RedisPinPtr(new Pin(*this, std::move(pins)));
 }
 
 WaitingRoute::WaitingRoute(const RouteSetup& setup)

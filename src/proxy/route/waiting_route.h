@@ -3,8 +3,8 @@
 //
 //   Free --begin()--> Running --answer_...()--> Answered --last sub-request answered--> Free
 //
-// Handle i of a run's context is child i of the route. A blocking Redis command goes to the first
-// child alone, because it would otherwise pop an element from each.
+// Handle i of a run's context is child i of the route. For a request on one of the route's pins, it
+// is the pin of that child, if the child has one.
 //
 // Lifetime:  The route owns its runs, and reuses them for later requests.
 // Threads:   It is used on one worker.
@@ -12,13 +12,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "core/net/loop.h"
 #include "proxy/route/context.h"
 #include "proxy/route/native_route.h"
+#include "proxy/route/order/pin_target.h"
 
 namespace kvferry::route {
 
@@ -26,6 +29,14 @@ namespace kvferry::route {
 inline constexpr std::size_t kFreeRunsMax = 256;
 
 class WaitingRoute;
+
+/// The pins of a route's first children that serve one pin of the route.
+struct ChildPins {
+  call::PinUse use = call::PinUse::Transaction;
+  std::deque<PinTarget> targets{};
+  /// The child that has the client's state. It is empty until a failover has found one.
+  std::optional<std::uint32_t> chosen{};
+};
 
 /// The base of the state that a route attaches to a run.
 class RunNote {
@@ -39,7 +50,8 @@ class RouteRun final : private ContextHost {
 
   /// Both overloads start the run for a request. `call` must live until it is answered.
   void begin(call::Call& call, const memcache::Request& request);
-  void begin(call::Call& call, const request::RedisCommandOrBlock& ask);
+  void begin(call::Call& call, const request::RedisCommandOrBlock& ask,
+             std::shared_ptr<ChildPins> pins = nullptr);
   /// Queues the request for `child`. The next wait sends it.
   void enqueue(std::uint32_t child) { context_.enqueue(child, request_); }
   void enqueue_all();
@@ -57,6 +69,17 @@ class RouteRun final : private ContextHost {
     return is_hit(child) || context_.class_of(child) == request::ResultClass::Ok;
   }
 
+  bool is_pinned() const { return pins_ != nullptr; }
+  bool is_blocking() const { return is_pinned() && pins_->use == call::PinUse::Waiting; }
+
+  // Only WaitingRoute::start() can take a hold; see ClientOrder.
+
+  /// Holds the request until end_hold(), or until it is answered.
+  void hold(Followers followers);
+  /// Holds the request until its last sub-request is answered.
+  void hold_until_settled();
+  void end_hold();
+
   // Each of these answers the client and ends the run, which must not be used afterwards.
 
   /// Answers with the reply of `child`, or with a failure if it has not replied.
@@ -65,6 +88,8 @@ class RouteRun final : private ContextHost {
   void answer_like(const request::RouteReply& reply);
   /// Answers with a reply that the route has composed.
   void answer_text(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
+  /// Answers a Redis request, which has not run, with the error `text`.
+  void refuse(std::string_view text);
   /// Answers with Context::best_of() all children.
   void answer_with_best();
   /// Answers as if no item existed.
@@ -101,6 +126,9 @@ class RouteRun final : private ContextHost {
   Context context_;
   std::unique_ptr<request::RouteRequest> side_request_;  // Made at its first use, then reused.
   call::Call* call_ = nullptr;                           // Null once it is answered.
+  std::shared_ptr<ChildPins> pins_;
+  ClientOrder::Hold hold_;
+  bool holds_until_settled_ = false;
   // The host accounts for the request's value and for the replies.
   std::size_t value_bytes_ = 0;
   std::size_t reply_bytes_ = 0;
@@ -123,8 +151,16 @@ class WaitingRoute : public NativeRoute {
   virtual void on_wait_over(RouteRun& run) = 0;
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
 
+  /// Returns a pin over `first`, a pin of the first child. Its transaction or its blocking command
+  /// gets a run.
+  call::RedisPinPtr pin_first(call::RedisPinPtr first, call::PinUse use);
+  /// Returns a pin whose first request gets a run, in which each child that is asked takes a pin.
+  /// The child whose reply the run returns gets the later requests.
+  call::RedisPinPtr pin_any(call::PinUse use);
+
  private:
   friend class RouteRun;
+  class Pin;
 
   RouteRun& take_run();
   void put_back(RouteRun& run);

@@ -390,7 +390,7 @@ base::Result<void> Server::start_workers() {
                          .registry = &registry_,
                          .host = &inbox_,
                          .store = &store_.items(),
-                         .writes = &store_.writes(),
+                         .routes = &store_.routes(),
                          .near_stores = &store_.near_stores(),
                          .exchange = &store_.exchange(),
                          .process_limit = &client_limit_,

@@ -42,19 +42,12 @@ def test_writes_after_watch_reach_all_children(kvferry, servers, redis_wire, rou
         wait_for(lambda direct=direct: direct.value("MGET", "n", "beside") == [b"1", b"x"], 10, "the child has both writes")
 
 
-@pytest.mark.parametrize("name", ["allsync", "allfastest", "nested"])
-def test_blocking_writes_are_refused_and_blocking_reads_are_served(kvferry, servers, redis_wire, name):
-    client = redis_wire(kvferry(config(ROUTES[name], servers)).port())
-    assert client.value("RPUSH", "jobs", "one") == 1
-    assert b"cannot replicate" in client.command("BLPOP", "jobs", 1)
-    assert client.value("XREAD", "BLOCK", 1, "STREAMS", "s", "$") is None
-
-
-@pytest.mark.parametrize("percent", [5, 100])
-def test_a_split_serves_blocking_writes(kvferry, servers, redis_wire, percent):
-    client = redis_wire(kvferry(config("{split: {child_a: a, child_b: b, percent: %d}}" % percent, servers)).port())
+@pytest.mark.parametrize("route", [*ROUTES.values(), "{split: {child_a: a, child_b: b, percent: 5}}"])
+def test_blocking_commands_are_served(kvferry, servers, redis_wire, route):
+    client = redis_wire(kvferry(config(route, servers)).port())
     assert client.value("RPUSH", "jobs", "one") == 1
     assert client.value("BLPOP", "jobs", 1) == [b"jobs", b"one"]
+    assert client.value("XREAD", "BLOCK", 1, "STREAMS", "s", "$") is None
 
 
 def test_allsync_reports_a_child_that_missed_the_transaction(kvferry, servers, redis_wire):

@@ -266,3 +266,15 @@ def test_a_write_outlives_its_client_and_a_reload(kvferry, memcached, wire):
     server.thaw()
     reader = wire(port)
     wait_for(lambda: get(reader, "k") == TEN * 2, PATIENCE, "both writes are done")
+
+
+@pytest.mark.parametrize("value", [b"abc", TEN])
+@pytest.mark.parametrize("flags", ["v s f", "s f", "v", "s", "f T100"])
+def test_a_conditional_get_describes_the_value_and_not_the_index(kvferry, wire, value, flags):
+    client = wire(kvferry(config([])).port())
+    client.ask(storage("set", "page", value, flags=5), STORED)
+    cas = int(client.ask_line(b"mg page c\r\n").split(b" c")[1])
+    shown = b"".join({"s": b" s%d" % len(value), "f": b" f5"}.get(flag, b"") for flag in flags.split())
+    client.ask(b"mg page %s C%d\r\n" % (flags.encode(), cas), b"HD%s\r\n" % shown)
+    changed = b"VA %d%s\r\n%s\r\n" % (len(value), shown, value) if "v" in flags else b"HD%s\r\n" % shown
+    client.ask(b"mg page %s C%d\r\n" % (flags.encode(), cas + 1), changed)

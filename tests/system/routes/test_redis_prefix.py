@@ -269,3 +269,11 @@ def test_channels_of_the_embedded_store(kvferry, redis_wire):
     assert [value_of(subscriber.receive_reply())[1:] for _ in range(2)] == [[b"a:news", 1], [b"b:news", 2]]
     assert transact(redis_wire(port), ("SET", "b:key", 1), ("PUBLISH", "b:news", "hello")) == [b"OK", 1]
     assert value_of(subscriber.receive_reply()) == [b"message", b"b:news", b"hello"]
+
+
+@pytest.mark.parametrize("route", ["replaced", "removed"])
+def test_the_notifications_of_a_key_follow_it_through_a_map(sides, redis_wire, route):
+    _, port, reference = sides(route, *NOTIFYING)
+    arguments = ["SUBSCRIBE __keyspace@0__:my:key", "PSUBSCRIBE __keyspace@0__:my:l*"], ["SET my:key 1", "RPUSH my:list a"]
+    heard = heard_notifications(redis_wire, port, *arguments)
+    assert heard == heard_notifications(redis_wire, reference, *arguments) and len(heard) == 6

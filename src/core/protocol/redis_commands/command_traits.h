@@ -49,6 +49,14 @@ enum class Trait : std::uint8_t {
   SetsExpiry,
   /// The command can give hash fields an expiry time.
   SetsFieldExpiry,
+  /// The command takes a cursor, which is valid only on the server that has returned it.
+  Cursor,
+  /// The reply names the keys that its elements come from.
+  NamesKeys,
+  /// An option can name further keys by a pattern.
+  KeyPatterns,
+  /// The command, or one of its options, reaches another database than the connection's.
+  OtherDatabase,
 };
 
 /// How a ring compares the replies of replicas (ring/dynomite/reply_match.h).

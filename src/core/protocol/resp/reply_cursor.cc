@@ -133,6 +133,15 @@ bool split_words(std::string_view reply, std::vector<std::string_view>& words) {
   return count == 0 && cursor.is_over();
 }
 
+std::optional<std::string_view> first_text_in(std::string_view reply) noexcept {
+  ReplyCursor cursor(reply);
+  for (std::int64_t count = 0; cursor.type() == '*';) {
+    cursor.array(count);
+  }
+  std::string_view text;
+  return cursor.text(text) ? std::optional(text) : std::nullopt;
+}
+
 std::string_view info_field(std::string_view info, std::string_view name, char separator) noexcept {
   for (std::size_t at = info.find(name); at != std::string_view::npos;
        at = info.find(name, at + 1)) {

@@ -63,6 +63,9 @@ bool split_array(std::string_view reply, std::vector<std::string_view>& elements
 /// Sets `words` to the contents of an array of bulk strings, such as a command.
 bool split_words(std::string_view reply, std::vector<std::string_view>& words);
 
+/// Returns the first string in a reply, at any depth of arrays.
+std::optional<std::string_view> first_text_in(std::string_view reply) noexcept;
+
 /// Returns the value of the line `name:value` in a reply to INFO, or an empty text. A space as
 /// `separator` reads memcached's `stats`.
 std::string_view info_field(std::string_view info, std::string_view name,

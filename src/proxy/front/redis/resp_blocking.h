@@ -14,6 +14,7 @@
 
 #include "core/call/call.h"
 #include "core/call/redis_pin.h"
+#include "core/request/route_command.h"
 #include "proxy/front/redis/later_reply.h"
 
 namespace kvferry::front {
@@ -39,11 +40,16 @@ class RespBlocking {
   bool is_blocked() const { return call_ != nullptr; }
   /// Sends, rejects or puts off the current request, which is a blocking command.
   void send(const redis::Request& request);
-  /// Call this with the last part of every reply, before its latency is measured.
-  void on_reply(const call::Call& call) {
+  /// Call this with the last part of every reply, before its latency is measured. Returns false if
+  /// the command has moved, and will get another reply.
+  bool on_reply(const call::Call& call, const call::ReplyPart& part) {
     if (&call == call_) [[unlikely]] {
+      if (sends_again(part)) {
+        return false;
+      }
       release();
     }
+    return true;
   }
   /// Releases the pin. A command that is still blocked fails before this returns.
   void release();
@@ -54,11 +60,20 @@ class RespBlocking {
   /// one is not started, and closes the connection.
   void dismiss();
   bool is_dismissed() const { return is_dismissed_; }
+  /// Ends the wait of a blocked write, and sends it to the connection's present target. A read
+  /// stays, because it could miss what arrives in between.
+  void move();
 
  private:
+  void interrupt();
+  bool sends_again(const call::ReplyPart& part);
+
   RespConnection& connection_;
   call::RedisPinPtr pin_;
   call::Call* call_ = nullptr;
+  std::unique_ptr<request::RouteCommand> write_;  // The blocked command, if it is a write.
+  base::SteadyTime blocked_at_{};
+  bool is_moving_ = false;
   bool is_dismissed_ = false;
 };
 

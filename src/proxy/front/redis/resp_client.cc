@@ -361,7 +361,9 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
   if (!part.is_last) {
     return session_.replies_.take(call, part);
   }
-  blocking_.on_reply(call);
+  if (!blocking_.on_reply(call, part)) [[unlikely]] {
+    return call::Flow::Continue;
+  }
   if (tracking_ != nullptr) [[unlikely]] {
     tracking_->on_reply(call, memcache::is_error(part.code));
   }

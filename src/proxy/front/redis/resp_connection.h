@@ -71,6 +71,16 @@ class RespConnection : public call::ReplySink {
     is_put_off_ = true;
   }
 
+  /// Puts off the current request, which has no key, and returns true, if a route could send it to
+  /// another pool than a request with a key that is still outstanding.
+  bool puts_off_keyless() {
+    if (!options().is_routed || !has_outstanding() || follows_keyless_) {
+      return false;
+    }
+    put_off();
+    return true;
+  }
+
   /// Counts a request that is about to be forwarded. If the memory limit is reached, this rejects
   /// the request and returns false.
   bool can_afford(const redis::Command& command) {
@@ -87,6 +97,7 @@ class RespConnection : public call::ReplySink {
     call::Call& call = session_.begin_call();
     call.origin.allows_replicas = allows_replicas_;
     call.sink = this;
+    follows_keyless_ = false;
     call.redis_command = command;
     call.quiet = is_silent_ ? call::Quiet::All : call::Quiet::No;
     return call;
@@ -150,6 +161,7 @@ class RespConnection : public call::ReplySink {
   Selection selection_ = Selection::Granted;
   bool allows_replicas_ = false;  // The client has sent READONLY.
   bool is_silent_ = false;        // The reply to the current request is suppressed.
+  bool follows_keyless_ = false;  // The newest call is that of a command without a key.
   bool is_put_off_ = false;       // The current request will be dispatched again.
 };
 

@@ -145,6 +145,9 @@ void RespClient::multi(ReplyWriter& reply) {
 }
 
 void RespClient::exec(Args args, ReplyWriter& reply) {
+  if (is_in_multi() && !transaction_->names_key() && puts_off_keyless()) {
+    return;
+  }
   if (transaction().check_exec(is_in_multi() && may_exec(), reply)) {
     call::Call& call = make_call(redis::Id::Exec);
     if (script_rules_ != nullptr) {

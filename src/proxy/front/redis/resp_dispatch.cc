@@ -45,6 +45,13 @@ bool runs_on_sole_server(call::Target& target, const redis::Request& request, bo
   return is_about_server && target.join(request, place).empty() && place.is_sole_server;
 }
 
+bool is_keyless(const redis::Request& request) {
+  const Command& command = request.command;
+  return command.key_rule == redis::KeyRule::Script
+             ? request.args[2] == "0"
+             : command.key_rule == redis::KeyRule::None || command.id == Id::Spublish;
+}
+
 }  // namespace
 
 void RespClient::dispatch(Args args, std::string_view bytes) {
@@ -129,8 +136,11 @@ void RespClient::run(const Command& command, Args args, std::string_view bytes) 
 void RespClient::forward(const redis::Request& request) {
   if (transaction_ != nullptr && transaction_->is_bound()) [[unlikely]] {
     transaction_->send(request);
-  } else {
+  } else if (!options().is_routed || !is_keyless(request)) [[likely]] {
     send(request);
+  } else if (!puts_off_keyless()) {
+    send(request);
+    follows_keyless_ = true;
   }
 }
 

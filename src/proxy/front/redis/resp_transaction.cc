@@ -105,6 +105,7 @@ bool RespTransaction::queue(const Request& request) {
     connection_.reject(request.command, refusal);
     return false;
   }
+  queue_.names_key = queue_.names_key || request.command.key_rule != redis::KeyRule::None;
   if (is_select) {
     queue_.selected = database;
   }

@@ -42,6 +42,8 @@ class RespTransaction {
 
   /// Returns true between MULTI and EXEC or DISCARD.
   bool is_open() const { return queue_.phase != Phase::Closed; }
+  /// Returns true if a queued command names a key.
+  bool names_key() const { return queue_.names_key; }
   /// Returns true if the client holds a pin or has had to abandon it.
   bool is_bound() const { return pin_.held != nullptr || pin_.is_abandoned; }
   /// Returns true if the backend queues the commands, so that block() lacks some of them.
@@ -95,6 +97,7 @@ class RespTransaction {
     std::uint64_t size_bytes = 0;
     call::BlockPlace place;
     std::optional<std::uint32_t> selected;
+    bool names_key = false;
   };
   struct Pin {
     call::RedisPinPtr held;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstring>
-#include <functional>
 #include <new>
 #include <optional>
 #include <span>
@@ -45,57 +44,10 @@ std::uint64_t epoch_of(RedisBackend& backend, const RedisShared& shared) {
 
 }  // namespace
 
-ScriptUse script_use(const redis::Command& command) noexcept {
-  switch (command.id) {
-    case redis::Id::Eval:
-    case redis::Id::EvalRo:
-      return ScriptUse::Eval;
-    case redis::Id::Evalsha:
-    case redis::Id::EvalshaRo:
-      return ScriptUse::EvalSha;
-    case redis::Id::ScriptLoad:
-      return ScriptUse::Load;
-    case redis::Id::ScriptFlush:
-      return ScriptUse::Flush;
-    default:
-      return ScriptUse::None;
-  }
-}
-
-void RedisScripts::note(const Request& request) {
-  switch (script_use(request.command)) {
-    case ScriptUse::Eval:
-      remember(request.args[1]);
-      return;
-    case ScriptUse::Load:
-      remember(request.args[2]);
-      return;
-    case ScriptUse::Flush:
-      shared_.scripts.clear();
-      return;
-    case ScriptUse::EvalSha:
-    case ScriptUse::None:
-      return;
-  }
-}
-
 std::string RedisScripts::expected_reply(const Request& request) {
   return script_use(request.command) == ScriptUse::Load
              ? "$40\r\n" + redis::ScriptDigest::of(request.args[2]).text() + "\r\n"
              : std::string();
-}
-
-void RedisScripts::remember(std::string_view body) {
-  if (const std::uint64_t losses = shared_.scripts.losses(); losses != losses_) {
-    losses_ = losses;
-    remembered_.fill(0);
-  }
-  const std::size_t hash = std::hash<std::string_view>()(body) | 1U;
-  std::size_t& slot = remembered_[(hash >> 8U) % remembered_.size()];
-  if (slot != hash) {
-    slot = hash;
-    shared_.scripts.put(redis::ScriptDigest::of(body), body);
-  }
 }
 
 void RedisScripts::note_known(RedisBackend& backend, const redis::ScriptDigest& digest) {

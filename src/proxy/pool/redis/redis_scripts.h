@@ -14,7 +14,6 @@
 // Threads: one worker.
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -25,6 +24,7 @@
 #include "core/base/intrusive_list.h"
 #include "core/call/call.h"
 #include "core/protocol/redis_commands/request.h"
+#include "core/protocol/redis_commands/script_notes.h"
 #include "proxy/fanout/room.h"
 #include "proxy/pool/pool_context.h"
 #include "proxy/pool/redis/redis_backend.h"
@@ -35,15 +35,8 @@ namespace kvferry::pool {
 class RedisScriptCall;
 struct ScriptCallTag;
 
-/// How a command uses scripts.
-enum class ScriptUse : std::uint8_t {
-  None,
-  Eval,     // Its first argument is a script.
-  EvalSha,  // Its first argument is the SHA1 of a script.
-  Load,     // SCRIPT LOAD
-  Flush,    // SCRIPT FLUSH
-};
-ScriptUse script_use(const redis::Command& command) noexcept;
+using redis::script_use;
+using redis::ScriptUse;
 
 /// A transaction in which EVAL replaces EVALSHA.
 struct SpelledBlock {
@@ -55,13 +48,12 @@ class RedisScripts {
  public:
   /// `shared` must outlive this object.
   RedisScripts(const PoolContext& context, RedisShared& shared)
-      : context_(context), shared_(shared) {}
+      : context_(context), shared_(shared), notes_(shared.scripts) {}
   RedisScripts(const RedisScripts&) = delete;
   RedisScripts& operator=(const RedisScripts&) = delete;
 
-  /// Call this before sending the complete `request`. It caches the script body that the request
-  /// contains, and empties the cache on SCRIPT FLUSH.
-  void note(const redis::Request& request);
+  /// Call this before sending the complete `request`.
+  void note(const redis::Request& request) { notes_.note(request); }
   /// Returns the reply that every server must give to `request`, or "" if it is not predictable.
   static std::string expected_reply(const redis::Request& request);
   /// Sends the complete EVALSHA `request` over `lane` of `backend`, or answers `parent` with an
@@ -80,7 +72,6 @@ class RedisScripts {
  private:
   friend class RedisScriptCall;
 
-  void remember(std::string_view body);
   using Calls = base::List<RedisScriptCall, ScriptCallTag>;
 
   /// Returns the body to load before EVALSHA on `link`, or null if the server has the script or the
@@ -102,10 +93,7 @@ class RedisScripts {
   RedisShared& shared_;
   Calls asked_;    // Written to a link.
   Calls waiting_;  // These got NOSCRIPT, and wait for their client's later calls.
-  /// Hashes of the bodies that were put into the cache. They are valid until the cache loses an
-  /// entry.
-  std::array<std::size_t, 256> remembered_{};
-  std::uint64_t losses_ = 0;
+  redis::ScriptNotes notes_;
 };
 
 }  // namespace kvferry::pool

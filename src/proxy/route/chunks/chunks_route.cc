@@ -1,11 +1,9 @@
 #include "proxy/route/chunks/chunks_route.h"
 
-#include <functional>
-#include <memory>
 #include <optional>
+#include <utility>
 
 #include "core/base/check.h"
-#include "core/request/key_effect.h"
 #include "proxy/route/chunks/chunk_lines.h"
 
 namespace kvferry::route {
@@ -21,33 +19,19 @@ void ChunksRoute::serve(call::Call& call, const request::RedisCommandOrBlock& as
   pass(call, ask, children().front());
 }
 
-ChunksRoute::BacklogId ChunksRoute::backlog_id(RouteRun& run) {
-  request::KeyBuffer buffer;
-  return {run.context().origin().client,
-          std::hash<std::string_view>()(request::plain_key(run.request().shown(), buffer))};
-}
-
 void ChunksRoute::start(RouteRun& run) {
-  const auto found = backlogs_.empty() ? backlogs_.end() : backlogs_.find(backlog_id(run));
-  if (found == backlogs_.end()) {
-    dispatch(run);
-  } else {
-    found->second.queue.push_back(std::make_unique<Waiter>(Waiter{.run = &run}));
-  }
-}
-
-void ChunksRoute::dispatch(RouteRun& run) {
   const Command command = run.request().command();
   if (command == Command::Gat || command == Command::Gats ||
-      (command == Command::Mg && run.request().find_flag('T').is_found)) {
-    block(run);  // The reply may be an index, whose chunks are touched afterwards.
+      (command == Command::Mg &&
+       (run.request().find_flag('T').is_found || run.request().find_flag('C').is_found))) {
+    run.hold(Followers::None);  // The reply may be an index, which takes further steps.
   }
   if (memcache::has_value(command)) {
     dispatch_store(run);
   } else if (command == Command::Mg) {
     dispatch_meta_get(run);
   } else if (command == Command::Touch) {
-    make_blocking_job(run).touch();
+    make_holding_job(run).touch();
   } else {
     forward(run, run.request());
   }
@@ -57,10 +41,10 @@ void ChunksRoute::dispatch_store(RouteRun& run) {
   const memcache::Request& request = run.request().shown();
   const ChunkOptions options = chunk_options(request);
   if (options.extends) {
-    make_blocking_job(run).extend();
+    make_holding_job(run).extend();
   } else if (request.value.size() > chunk_bytes_ || (options.client_flags & kChunkedFlag) != 0) {
     // A small value with that flag would be taken for an index, so it gets a real one.
-    make_blocking_job(run).store(chunk_bytes_, next_id_++);
+    make_holding_job(run).store(chunk_bytes_, next_id_++);
   } else {
     forward(run, run.request());
   }
@@ -101,8 +85,11 @@ void ChunksRoute::on_wait_over(RouteRun& run) {
     make_job(run).read();
   } else if (reply.has_value() && run.context().request_of(0) != &run.request()) {
     answer_without_added_flags(run);
-  } else if (!backlogs_.empty()) {
-    on_job_done(run, {}, {});
+  } else if (run.request().command() == Command::Mg &&
+             reply.wire_code() == memcache::ReplyCode::MetaHd &&
+             run.context().request_of(0)->find_flag('v').is_found &&
+             run.request().find_flag('C').is_found) {
+    on_unchanged(run);
   } else {
     run.answer_with(0);
   }
@@ -134,41 +121,35 @@ ChunkJob& ChunksRoute::make_job(RouteRun& run) {
   return place->second;
 }
 
-void ChunksRoute::block(RouteRun& run) {
-  Backlog& backlog = backlogs_.try_emplace(backlog_id(run), calls().budget()).first->second;
-  KVF_CHECK(backlog.blocker == nullptr);
-  backlog.blocker = &run;
-}
-
-ChunkJob& ChunksRoute::make_blocking_job(RouteRun& run) {
-  block(run);
-
+ChunkJob& ChunksRoute::make_holding_job(RouteRun& run) {
+  run.hold(Followers::None);
   return make_job(run);
 }
 
-void ChunksRoute::on_job_done(RouteRun& run, std::string_view answer, call::Failure failure) {
-  const auto found = backlogs_.empty() ? backlogs_.end() : backlogs_.find(backlog_id(run));
-  const bool is_blocker = found != backlogs_.end() && found->second.blocker == &run;
-  host().hold();
+/// The server has left out the value of an mg, because it has the CAS value in the flag C.
+void ChunksRoute::on_unchanged(RouteRun& run) {
+  for (const char letter : {'C', 'v'}) {
+    run.request().replace_flag_token(letter, {});
+  }
+  if (is_chunk_index(run.context().reply(0))) {
+    run.context().reopen(0);
+    dispatch_meta_get(run);
+  } else {
+    answer_without_added_flags(run);
+  }
+}
 
-  auto job = jobs_.extract(&run);
+void ChunksRoute::on_job_done(RouteRun& run, std::string_view answer, call::Failure failure) {
+  RouteHost& keeper = host();
+  keeper.hold();
+  auto job = jobs_.extract(&run);  // It owns `answer`.
   if (answer.empty()) {
     run.answer_with(0);
   } else {
     run.answer_text(answer, memcache::find_reply_code(answer), failure);
   }
   job = {};
-  if (is_blocker) {
-    Backlog& backlog = found->second;
-    backlog.blocker = nullptr;
-    const bool is_outermost = backlog.queue.release(
-        [&backlog](const Waiter& /*waiter*/) { return backlog.blocker == nullptr; },
-        [this](const std::unique_ptr<Waiter>& waiter) { dispatch(*waiter->run); });
-    if (is_outermost && backlog.blocker == nullptr) {
-      backlogs_.erase(found);
-    }
-  }
-  host().let_go();
+  keeper.let_go();
 }
 
 }  // namespace kvferry::route

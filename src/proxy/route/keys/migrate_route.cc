@@ -13,8 +13,12 @@ namespace kvferry::route {
 
 namespace {
 
-RouteSetup with_children_reversed(RouteSetup setup) {
-  std::ranges::reverse(setup.children);
+/// An AllSyncRoute prefers the reply of its first child in Redis, and of its last in memcached.
+RouteSetup with_reply_of(std::size_t child, RouteSetup setup, bool is_redis) {
+  if ((child == 0) != is_redis) {
+    std::ranges::reverse(setup.children);
+  }
+  setup.is_imitation = true;
   return setup;
 }
 
@@ -25,8 +29,8 @@ MigrateRoute::MigrateRoute(const RouteSetup& setup, const RouteSpec& spec, bool 
       now_(now),
       start_(spec.migrate.start),
       interval_seconds_(std::chrono::ceil<std::chrono::seconds>(spec.migrate.interval).count()),
-      both_before_move_(with_children_reversed(setup), !is_redis),
-      both_after_move_(setup, !is_redis),
+      both_before_move_(with_reply_of(0, setup, is_redis), !is_redis),
+      both_after_move_(with_reply_of(1, setup, is_redis), !is_redis),
       both_{both_before_move_.as_child(), both_after_move_.as_child()},
       divider_(setup.calls, *this),
       overlap_(this->setup(), ServerAliases::Scope::Likely) {}
@@ -69,6 +73,10 @@ void MigrateRoute::send(call::Call& call, const memcache::Request& request) {
 /// Preserves `place.way`, which the parent's divider has set to this route. This route's own
 /// divider checks the keys again at EXEC.
 std::string_view MigrateRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  if (const std::string_view error = row_refusal(request::RedisCommandOrBlock(request));
+      !error.empty()) {
+    return error;
+  }
   const call::Target* const way = std::exchange(place.way, nullptr);
   const std::string_view error = divider_.join(request, place);
   place.way = way;

@@ -16,7 +16,7 @@
 
 #include "proxy/fanout/redis_divider.h"
 #include "proxy/route/keys/child_overlap.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
 #include "proxy/route/route_spec.h"
 
 namespace kvferry::route {

@@ -22,11 +22,6 @@ namespace {
 constexpr std::string_view kNoRenameLine =
     "SERVER_ERROR a rename route supports only Redis commands\r\n";
 constexpr std::string_view kTooLargeError = "ERR kvferry: the request is too large to be renamed";
-constexpr std::string_view kWholeDatabaseError =
-    "ERR kvferry: this command would also reach the keys outside the route's prefix; use SCAN, and "
-    "UNLINK to delete the keys";
-constexpr std::string_view kBoundListingError =
-    "ERR kvferry: behind a key prefix, KEYS and SCAN cannot run inside a transaction";
 constexpr std::string_view kSeparateCommandsAdvice = "read the keys with separate commands";
 
 std::string rename_refusal(const redis::Command& command, std::string_view reason,
@@ -60,12 +55,12 @@ std::string_view key_pattern_flaw(const Renaming& renaming, std::string_view pat
 std::string refusal_of(const Renaming& renaming, const redis::Request& request) {
   const redis::Command& command = request.command;
   if (RenamedListing::of(renaming, command, request.args)) {
-    return command.has(redis::Trait::AllKeys)
-               ? std::string(kBoundListingError)
-               : rename_refusal(command, "it is inside a transaction", "send it outside MULTI");
+    return rename_refusal(command, "it is inside a transaction", "send it outside MULTI");
   }
+  // The route's row refuses these too, but a pin does not refer to the route.
   if (command.has(redis::Trait::AllKeys) && renaming.confines()) {
-    return std::string(kWholeDatabaseError);
+    return rename_refusal(command, "it would reach the keys outside the route's prefix too",
+                          "use SCAN, and UNLINK to delete the keys");
   }
   if (command.id == redis::Id::PubsubNumpat && renaming.confines()) {
     return rename_refusal(command, "it would count the patterns outside the route's prefix too",
@@ -101,7 +96,8 @@ bool rename_call(const Renaming& renaming, call::Call& call,
   const bool is_accepted =
       ask.is_block() ? redis::for_each_request(*ask.block, accept) : accept(*ask.request);
   if (!is_accepted || !renamed.rename(renaming, ask)) [[unlikely]] {
-    request::refuse_redis(call, is_accepted ? kTooLargeError : std::string_view(refusal));
+    request::answer_redis_error(
+        call, refusal_line(ask, is_accepted ? kTooLargeError : std::string_view(refusal)));
     return false;
   }
   if (replies) {
@@ -151,7 +147,11 @@ class RenameRoute::Child final : public call::Target {
   call::Explanation explain(const redis::Request& request) override {
     RenamedRequest renamed;
     renamed.rename(renaming_, request::RedisCommandOrBlock(request));
-    return target_.explain(renamed.request());
+    call::Explanation told = target_.explain(renamed.request());
+    if (told.error.empty() && !RenamedListing::of(renaming_, request.command, request.args)) {
+      told.error = refusal_of(renaming_, request);
+    }
+    return told;
   }
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request,
                         call::PinUse use) override {

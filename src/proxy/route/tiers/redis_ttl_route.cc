@@ -67,10 +67,10 @@ std::unique_ptr<StepRun> RedisTtlRoute::make_run() {
   return std::make_unique<RedisTtlRun>(*this, ttl_);
 }
 
-std::string_view RedisTtlRoute::refusal(const redis::Command& command, bool blocks) const {
-  if (blocks && (command.id == redis::Id::Blmove || command.id == redis::Id::Brpoplpush)) {
-    return "ERR kvferry: a ttl route cannot limit the key that a blocking command creates; use "
-           "LMOVE";
+std::string RedisTtlRoute::blocking_refusal(const redis::Command& command) const {
+  if (command.id == redis::Id::Blmove || command.id == redis::Id::Brpoplpush) {
+    return refusal_text(row(), command.name,
+                        "it could not limit the key that the command creates; use LMOVE");
   }
   return {};
 }

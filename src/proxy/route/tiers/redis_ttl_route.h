@@ -18,7 +18,7 @@ class RedisTtlRoute final : public StepRoute {
 
  private:
   std::unique_ptr<StepRun> make_run() override;
-  std::string_view refusal(const redis::Command& command, bool blocks) const override;
+  std::string blocking_refusal(const redis::Command& command) const override;
 
   std::int64_t ttl_;
 };

@@ -1,12 +1,10 @@
 #include "proxy/route/tiers/step_route.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "core/base/check.h"
 #include "core/protocol/redis_commands/command_table.h"
-#include "core/request/redis_answers.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {
@@ -15,8 +13,6 @@ namespace {
 
 /// A run with more keys than this is freed with its buffers, and not reused.
 constexpr std::size_t kStepKeysKept = 16;
-/// Spreads client ids over all bits. It is 2^64 divided by the golden ratio.
-constexpr std::uint64_t kClientSpread = 0x9e3779b97f4a7c15;
 
 }  // namespace
 
@@ -166,10 +162,10 @@ class StepRoute::Pin final : public call::RedisPin {
 
   bool is_lost() const override { return pin_ == nullptr || pin_->is_lost(); }
   void send(call::Call& call, const redis::Request& request) override {
-    route_.begin(call, request::RedisCommandOrBlock(request), pin_);
+    pass(call, request::RedisCommandOrBlock(request));
   }
   void execute(call::Call& call, const redis::Block& block) override {
-    route_.begin(call, request::RedisCommandOrBlock(block), pin_);
+    pass(call, request::RedisCommandOrBlock(block));
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }
 
@@ -177,6 +173,12 @@ class StepRoute::Pin final : public call::RedisPin {
   ~Pin() override {
     pin_.reset();
     route_.host().let_go();
+  }
+
+  void pass(call::Call& call, const request::RedisCommandOrBlock& ask) {
+    if (!route_.refuses(call, ask)) {
+      route_.begin(call, ask, pin_);
+    }
   }
 
   StepRoute& route_;
@@ -190,18 +192,11 @@ void StepRoute::send(call::Call& call, const memcache::Request& request) {
 }
 
 void StepRoute::serve(call::Call& call, const request::RedisCommandOrBlock& ask) {
-  const bool blocks = ask.command().routing == redis::Routing::Blocked;
-  if (const std::string_view error = refusal(ask.command(), blocks); !error.empty()) {
-    request::refuse_redis(call, error);
-  } else if (blocks) {
-    pass(call, ask, children()[owner_]);
-  } else {
-    begin(call, ask, nullptr);
-  }
+  begin(call, ask, nullptr);
 }
 
 std::string_view StepRoute::join(const redis::Request& request, call::BlockPlace& place) {
-  const std::string_view error = refusal(request.command, false);
+  const std::string_view error = row_refusal(request::RedisCommandOrBlock(request));
   return error.empty() ? children()[owner_].target->join(request, place) : error;
 }
 
@@ -212,8 +207,9 @@ call::Target* StepRoute::next_target(const redis::Command& /*command*/, std::str
 call::RedisPinPtr StepRoute::pin(call::Call& call, const redis::Request& request,
                                  call::PinUse use) {
   const bool blocks = use == call::PinUse::Waiting;
-  if (const std::string_view error = refusal(request.command, blocks); !error.empty()) {
-    request::refuse_redis(call, error);
+  if (refuses_pin(call, request, use) ||
+      (blocks && refuse_for(call, request::RedisCommandOrBlock(request),
+                            blocking_refusal(request.command)))) {
     return nullptr;
   }
   call::RedisPinPtr inner = children()[owner_].target->pin(call, request, use);
@@ -252,61 +248,25 @@ void StepRoute::begin(StepRun& run, call::Call& call, std::size_t request_bytes)
   run.keep(request_bytes + sizeof(StepRun));
   run.keys_.assign(run.request_);
   run.awaited_ = 1;
-  const std::uint64_t client = call.origin.client * kClientSpread;
-  for (std::size_t key = 0; key < run.keys_.size(); ++key) {
-    enqueue(run, client ^ run.keys_.hash(key));
-  }
-  if (run.is_pinned()) {
-    enqueue(run, client);
+  if (setup().order != nullptr) {
+    run.hold_ = setup().order->hold(call.origin.client, Followers::None);
   }
   run.on_awaited();
 }
 
-void StepRoute::enqueue(StepRun& run, std::uint64_t queue) {
-  run.queues_.push_back(queue);
-  std::vector<Tail>& bucket = tails_[queue % kTailBuckets];
-  const auto tail = std::ranges::find(bucket, queue, &Tail::queue);
-  if (tail == bucket.end()) {
-    bucket.push_back({.queue = queue, .run = &run});
-  } else if (tail->run != &run) {
-    std::exchange(tail->run, &run)->successors_.push_back(&run);
-    ++run.awaited_;
-  }
-}
-
 void StepRoute::finish(StepRun& run) {
-  for (const std::uint64_t queue : run.queues_) {
-    std::erase_if(tails_[queue % kTailBuckets],
-                  [&run](const Tail& tail) { return tail.run == &run; });
-  }
-  run.queues_.clear();
+  run.hold_.reset();
   run.pin_.reset();
   run.request_.reset();
   for (request::RouteReply& reply : run.replies_) {
     reply.reset();
   }
   host().on_dropped(std::exchange(run.kept_bytes_, 0));
-  wake_successors(run);
   std::unique_ptr<StepRun> owned = std::move(run.self_);
   if (free_.size() < kFreeRunsMax && run.keys_.size() <= kStepKeysKept) {
     free_.push_back(std::move(owned));
   }
   host().let_go();
-}
-
-/// A successor may finish at once. The list keeps a long queue of such runs off the stack.
-void StepRoute::wake_successors(StepRun& run) {
-  waking_.insert(waking_.end(), run.successors_.rbegin(), run.successors_.rend());
-  run.successors_.clear();
-  if (std::exchange(is_waking_, true)) {
-    return;
-  }
-  while (!waking_.empty()) {
-    StepRun* const next = waking_.back();
-    waking_.pop_back();
-    next->on_awaited();
-  }
-  is_waking_ = false;
 }
 
 }  // namespace kvferry::route

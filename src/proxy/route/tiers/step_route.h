@@ -2,7 +2,7 @@
 // sub-requests, and the next one starts when all of them are answered. Unlike a RouteRun, a StepRun
 // can have many sub-requests at one child, and can go on after it has answered the client.
 //
-//   Free --request--> Queued --the client's earlier runs for its keys finish--> Stepping --> Free
+// A run holds its request (ClientOrder) until it finishes.
 //
 // One child is the route's owner. It runs the client's writes, and has its pins and channels.
 //
@@ -15,6 +15,7 @@
 #include <deque>
 #include <initializer_list>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "core/net/timer.h"
@@ -80,9 +81,8 @@ class StepRun : public call::ReplySink {
   request::RouteRequest composed_;
   RequestKeys keys_;
   std::deque<request::RouteReply> replies_;
-  std::vector<std::uint64_t> queues_;  // The ids of the queues in which it stands.
-  std::vector<StepRun*> successors_;
-  std::size_t awaited_ = 0;  // The earlier runs, replies and timers before the next step.
+  ClientOrder::Hold hold_;
+  std::size_t awaited_ = 0;  // The replies and timers before the next step.
   std::size_t kept_bytes_ = 0;
   net::Timer timer_;
 };
@@ -99,20 +99,13 @@ class StepRoute : public NativeRoute {
 
  protected:
   virtual std::unique_ptr<StepRun> make_run() = 0;
-  /// Returns the error for a command that the route cannot serve, or an empty text. A blocking
-  /// command that it accepts goes straight to the owner.
-  virtual std::string_view refusal(const redis::Command& command, bool blocks) const = 0;
+  /// Returns the error for a blocking command that the route cannot serve although its row allows
+  /// it, or an empty text. The other blocking commands go straight to the owner.
+  virtual std::string blocking_refusal(const redis::Command& /*command*/) const { return {}; }
 
  private:
   friend class StepRun;
   class Pin;
-
-  /// The last run of one client for one key, or for one pin.
-  struct Tail {
-    std::uint64_t queue = 0;
-    StepRun* run = nullptr;
-  };
-  static constexpr std::size_t kTailBuckets = 1024;
 
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) final;
   call::Target* next_target(const redis::Command& command, std::string_view key) final;
@@ -121,15 +114,10 @@ class StepRoute : public NativeRoute {
   void begin(StepRun& run, call::Call& call, std::size_t request_bytes);
   void begin(call::Call& call, const request::RedisCommandOrBlock& ask,
              std::shared_ptr<call::RedisPin> pin);
-  void enqueue(StepRun& run, std::uint64_t queue);
   void finish(StepRun& run);
-  void wake_successors(StepRun& run);
 
   std::size_t owner_;
   std::vector<std::unique_ptr<StepRun>> free_;
-  std::vector<std::vector<Tail>> tails_{kTailBuckets};
-  std::vector<StepRun*> waking_;
-  bool is_waking_ = false;
 };
 
 }  // namespace kvferry::route

@@ -1,7 +1,5 @@
 #include "proxy/route/tiers/tier_route.h"
 
-#include "core/protocol/redis_commands/command_ids.h"
-#include "core/protocol/redis_commands/command_traits.h"
 #include "proxy/route/tiers/tier_depth.h"
 #include "proxy/route/tiers/tier_run.h"
 
@@ -45,23 +43,6 @@ Overlap TierRoute::overlap(const SoughtKey& key) {
 
 std::unique_ptr<StepRun> TierRoute::make_run() {
   return is_redis_ ? make_redis_tier_run(*this) : make_memcache_tier_run(*this);
-}
-
-std::string_view TierRoute::refusal(const redis::Command& command, bool blocks) const {
-  if (blocks) {
-    return "ERR kvferry: warmup and levels routes do not serve blocking commands; route these keys "
-           "to one pool";
-  }
-  if (command.has(redis::Trait::Flushes)) {
-    return "ERR kvferry: warmup and levels routes cannot flush; flush each of their pools";
-  }
-  // These can write a key of another database, whose old value may not have moved yet.
-  const bool leaves_database = command.id == redis::Id::Copy || command.id == redis::Id::Move ||
-                               command.id == redis::Id::Swapdb;
-  if (options_.moves && leaves_database) {
-    return "ERR kvferry: COPY, MOVE and SWAPDB are refused while keys move to other servers";
-  }
-  return {};
 }
 
 }  // namespace kvferry::route

@@ -36,7 +36,6 @@ class TierRoute final : public StepRoute {
 
  private:
   std::unique_ptr<StepRun> make_run() override;
-  std::string_view refusal(const redis::Command& command, bool blocks) const override;
 
   FillOptions options_;
   std::uint32_t tier_;

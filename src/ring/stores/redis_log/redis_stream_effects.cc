@@ -8,6 +8,7 @@
 
 #include "core/base/number_text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/stream_options.h"
 #include "ring/model/codec.h"
 #include "ring/stores/redis_log/redis_effects.h"
 #include "ring/stores/resp_text.h"
@@ -15,87 +16,13 @@
 namespace kvferry::convergence {
 namespace {
 
-/// A min-idle-time that no entry can reach. With it, XCLAIM claims nothing, and only creates its
-/// consumer and drops the pending entries that have been deleted.
-constexpr std::string_view kEndlessIdleTime = "9223372036854775807";
-constexpr std::size_t kClaimIdsAt = 5;
-
-struct GroupRead {
-  std::string_view group{};
-  std::string_view consumer{};
-  bool is_acknowledged = true;
-  bool claims = false;
-  bool has_other_option = false;
-  RedisWords head{};  // The command's words up to and including STREAMS.
-  RedisWords keys{};
-  RedisWords ids{};
-};
-
-GroupRead group_read_of(RedisWords words) noexcept {
-  GroupRead read;
-  std::size_t at = 1;
-  for (; at + 2 < words.size() && !resp::is_word(words[at], "streams"); ++at) {
-    if (resp::is_word(words[at], "group")) {
-      read.group = words[at + 1];
-      read.consumer = words[at + 2];
-      at += 2;
-    } else if (is_among(words[at], {"count", "block"})) {
-      ++at;
-    } else if (resp::is_word(words[at], "claim")) {
-      read.claims = true;
-      ++at;
-    } else if (resp::is_word(words[at], "noack")) {
-      read.is_acknowledged = false;
-    } else {
-      read.has_other_option = true;
-    }
-  }
-  read.head = words.first(std::min(at + 1, words.size()));
-  read.ids = words.last((words.size() - read.head.size()) / 2);
-  read.keys = words.subspan(read.head.size(), read.ids.size());
-  return read;
-}
-
-/// The options of XADD or XTRIM, each with its arguments.
-struct StreamOptions {
-  RedisWords creation{};
-  RedisWords references{};
-  RedisWords trim{};
-  RedisWords limit{};
-  RedisWords idempotence{};
-  std::size_t end = 2;  // The index of the first word that is no known option.
-
-  bool is_approximate() const noexcept { return trim.size() == 3 && trim[1] == "~"; }
-};
-
-StreamOptions stream_options_of(RedisWords words) noexcept {
-  StreamOptions options;
-  const auto take = [&](std::size_t count) {
-    const RedisWords taken =
-        words.subspan(options.end, std::min(count, words.size() - options.end));
-    options.end += taken.size();
-    return taken;
-  };
-  while (options.end < words.size()) {
-    const std::string_view word = words[options.end];
-    if (is_among(word, {"maxlen", "minid"})) {
-      const bool has_sign =
-          options.end + 1 < words.size() && is_among(words[options.end + 1], {"~", "="});
-      options.trim = take(has_sign ? 3 : 2);
-    } else if (is_among(word, {"idmp", "idmpauto"})) {
-      options.idempotence = take(resp::is_word(word, "idmp") ? 3 : 2);
-    } else if (resp::is_word(word, "limit")) {
-      options.limit = take(2);
-    } else if (resp::is_word(word, "nomkstream")) {
-      options.creation = take(1);
-    } else if (is_among(word, {"keepref", "delref", "acked"})) {
-      options.references = take(1);
-    } else {
-      break;
-    }
-  }
-  return options;
-}
+using redis::group_read_of;
+using redis::GroupRead;
+using redis::is_deleted_entry;
+using redis::kClaimIdsAt;
+using redis::kEndlessIdleTime;
+using redis::stream_options_of;
+using redis::StreamOptions;
 
 /// Returns the message id that Redis 8.8 gives these fields and values for IDMPAUTO.
 std::string content_id_of(RedisWords fields) {
@@ -112,14 +39,6 @@ std::string content_id_of(RedisWords fields) {
   }
   return encode(sum.low64 ^ std::rotl(parity.high64, 1)) +
          encode(sum.high64 ^ std::rotl(parity.low64, 1));
-}
-
-/// Whether `entry`, from a stream command's reply, is a pending entry that has been deleted. Such
-/// an entry has a null in place of its fields.
-bool is_deleted_entry(std::string_view entry) noexcept {
-  resp::ReplyCursor cursor(entry);
-  std::int64_t count = 0;
-  return cursor.array(count) && cursor.skip() && (count < 2 || cursor.null());
 }
 
 }  // namespace
@@ -300,8 +219,7 @@ void RedisEffects::report_content_id(std::string_view producer, RedisWords field
 
 void RedisEffects::derive_claim() {
   const RedisWords words = write_->words;
-  const std::size_t options_at =
-      index_among(words, kClaimIdsAt, {"idle", "time", "retrycount", "force", "justid", "lastid"});
+  const std::size_t options_at = redis::claim_options_at(words);
   words_ = {words[0], words[1], words[2], words[3], "0"};
   if (!add_ids(write_->reply)) {
     report(Effect::Kind::Opaque);

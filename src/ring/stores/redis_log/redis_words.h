@@ -3,11 +3,7 @@
 // Threads: Any thread may call these functions, which have no state.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
-#include <cstdint>
-#include <initializer_list>
-#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -18,36 +14,10 @@
 namespace kvferry::convergence {
 
 using RedisWords = std::span<const std::string_view>;
-
-inline bool is_among(std::string_view word,
-                     std::initializer_list<std::string_view> names) noexcept {
-  return std::ranges::any_of(names, [word](auto name) { return resp::is_word(word, name); });
-}
-
-/// Returns the index of the first word from `begin` on that equals one of `names`, ignoring case.
-/// Returns words.size() if there is none.
-inline std::size_t index_among(RedisWords words, std::size_t begin,
-                               std::initializer_list<std::string_view> names) noexcept {
-  while (begin < words.size() && !is_among(words[begin], names)) {
-    ++begin;
-  }
-  return std::min(begin, words.size());
-}
-
-inline bool has_among(RedisWords words, std::size_t begin,
-                      std::initializer_list<std::string_view> names) noexcept {
-  return index_among(words, begin, names) < words.size();
-}
-
-/// Returns the first string in a reply, at any depth of arrays.
-inline std::optional<std::string_view> first_text_in(std::string_view reply) noexcept {
-  resp::ReplyCursor cursor(reply);
-  for (std::int64_t count = 0; cursor.type() == '*';) {
-    cursor.array(count);
-  }
-  std::string_view text;
-  return cursor.text(text) ? std::optional(text) : std::nullopt;
-}
+using resp::first_text_in;
+using resp::has_among;
+using resp::index_among;
+using resp::is_among;
 
 /// Returns the value of `name` in an array of names and values, or "".
 inline std::string_view value_named(std::string_view pairs, std::string_view name) {

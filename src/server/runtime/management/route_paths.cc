@@ -13,7 +13,7 @@
 #include "proxy/route/keys/child_placement.h"
 #include "proxy/route/keys/key_rewrite.h"
 #include "proxy/route/keys/region_table.h"
-#include "proxy/route/replicated_pin.h"
+#include "proxy/route/replicas/key_share.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -74,7 +74,7 @@ std::vector<std::uint32_t> children_reached(const RouteSpec& spec, std::string_v
     route::RegionTable(spec).match(key, reached);
   } else if (spec.kind == RouteKind::Hash) {
     reached.assign(1, route::place_children(spec).value()->explain(key).index);
-  } else if (!route::Replication{.percent = spec.split.percent, .sample = spec.split.sample}.covers(
+  } else if (!route::KeyShare{.percent = spec.split.percent, .sample = spec.split.sample}.covers(
                  key)) {
     reached.resize(1);
   }

@@ -8,7 +8,7 @@
 #include "core/call/target.h"
 #include "lua/config_state.h"
 #include "lua/worker_state.h"
-#include "proxy/route/write_generations.h"
+#include "proxy/route/routes_shared.h"
 #include "server/runtime/scripts/named_pool_kind.h"
 #include "store/cache/store.h"
 #include "store/local/near_stores.h"
@@ -78,7 +78,7 @@ base::Result<void> try_scripts(const config::LuaOptions& options, const config::
   store::Store items(store::StoreConfig{});
   local::StoreTarget store(items, budget, {});
   local::NearStores near_stores(model.process.store.item_bytes_max);
-  const auto writes = std::make_unique<route::WriteGenerations>();
+  const auto routes = std::make_unique<route::RoutesShared>();
   lua::ScriptStats stats;
   lua::NameCounts names;
   lua::WorkerState worker({.loop = loop,
@@ -92,7 +92,7 @@ base::Result<void> try_scripts(const config::LuaOptions& options, const config::
                            .limits = {},
                            .clock = &store,
                            .near_stores = &near_stores,
-                           .writes = writes.get()});
+                           .routes = routes.get()});
   base::Result<void> prepared = worker.prepare(load);
   worker.abort();
   return prepared;

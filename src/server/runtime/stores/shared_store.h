@@ -17,7 +17,7 @@
 #include "core/base/memory_budget.h"
 #include "core/base/result.h"
 #include "core/watch/hub.h"
-#include "proxy/route/write_generations.h"
+#include "proxy/route/routes_shared.h"
 #include "store/cache/snapshot_loader.h"
 #include "store/cache/store.h"
 #include "store/flash/log.h"
@@ -93,7 +93,7 @@ class SharedStore {
   local::PrefixStats& prefixes() { return prefixes_; }
   local::NearStores& near_stores() { return near_stores_; }
   local::StoreExchange& exchange() { return exchange_; }
-  route::WriteGenerations& writes() { return writes_; }
+  route::RoutesShared& routes() { return routes_; }
   /// Returns the options for each worker's StoreTarget. Only the control thread may call this.
   local::StoreTargetOptions target_options();
 
@@ -118,7 +118,7 @@ class SharedStore {
   local::NearStores near_stores_;
   local::StoreExchange exchange_;
   script::Shared scripts_;
-  route::WriteGenerations writes_;
+  route::RoutesShared routes_;
 };
 
 }  // namespace kvferry::runtime

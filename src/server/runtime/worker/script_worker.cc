@@ -28,7 +28,7 @@ ScriptWorker::ScriptWorker(const Setup& setup)
           .failing_allocation = setup.shared.failing_allocation,
           .clock = &setup.clock,
           .near_stores = &setup.near_stores,
-          .writes = &setup.writes,
+          .routes = &setup.routes,
           .redis_clients = this})) {}
 
 void ScriptWorker::run_maintenance() {
@@ -73,6 +73,7 @@ void ScriptWorker::describe_hooks(const std::string& tag, front::ServiceOptions&
 
 void ScriptWorker::shut() {
   backends_->shut();
+  state_->hooks().order().send_due();
 }
 
 std::unique_ptr<call::Target> ScriptWorker::make_pool(const lua::ConfigValue::Pool& pool) {

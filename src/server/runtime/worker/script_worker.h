@@ -27,7 +27,7 @@
 #include "proxy/pool/mcp/mcp_context.h"
 #include "proxy/pool/mcp/mcp_mailbox.h"
 #include "proxy/pool/mcp/mcp_stats.h"
-#include "proxy/route/write_generations.h"
+#include "proxy/route/routes_shared.h"
 #include "server/runtime/worker/pool_handles.h"
 #include "server/runtime/worker/worker_redis.h"
 #include "store/local/store_target.h"
@@ -90,7 +90,7 @@ class ScriptWorker final : private lua::PoolMaker,
     WorkerNode& node;
     const front::ClientRegistry& clients;
     const WorkerRedis& redis_host;
-    route::WriteGenerations& writes;
+    route::RoutesShared& routes;
     local::NearStores& near_stores;
     ScriptShared& shared;
     watch::Hub& watch;

@@ -29,7 +29,7 @@
 #include "proxy/front/service.h"
 #include "proxy/observe/hub.h"
 #include "proxy/pool/memcache/pool.h"
-#include "proxy/route/write_generations.h"
+#include "proxy/route/routes_shared.h"
 #include "server/runtime/reload/plan.h"
 #include "server/runtime/worker/script_worker.h"
 #include "server/stats/stats_registry.h"
@@ -104,7 +104,7 @@ class Worker final : private front::LocalCommands, private backend::PoolEvents {
     stats::StatsRegistry* registry = nullptr;
     WorkerHost* host = nullptr;
     store::Store* store = nullptr;
-    route::WriteGenerations* writes = nullptr;
+    route::RoutesShared* routes = nullptr;
     local::NearStores* near_stores = nullptr;
     local::StoreExchange* exchange = nullptr;
     front::ClientLimit* process_limit = nullptr;

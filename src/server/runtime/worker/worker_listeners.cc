@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/front/session.h"
 #include "server/runtime/stores/listener_commands.h"
 #include "server/runtime/worker/client_spreader.h"
 #include "server/runtime/worker/worker_targets.h"
@@ -138,6 +139,10 @@ void WorkerListeners::connect(ServiceSlot& slot, const front::ServiceOptions& op
   const bool is_routed = slot.has_scripts || !slot.routes.empty();
   slot.service->configure(options,
                           is_routed ? targets_.store().guard(target, slot.barrier) : target);
+  if (const call::Target* const routed_to = is_routed ? &target : nullptr;
+      std::exchange(slot.routed_to, routed_to) != routed_to) {
+    slot.service->for_each_session(&front::Session::follow_routes);
+  }
   const ring::NodeConfig* const node = targets_.node().config();
   const bool is_ring = node != nullptr && slot.pool == node->name;
   slot.commands->set_ring_store(is_ring ? node->store_name() : std::string());

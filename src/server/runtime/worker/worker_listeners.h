@@ -32,10 +32,11 @@ class WorkerTargets;
 
 struct ServiceSlot {
   net::Address address;
-  std::string pool;          // Empty for the embedded store, and for routes.
-  std::string routes;        // Its entry of `routes`, or empty.
-  bool has_scripts = false;  // Lua scripts route its requests.
-  std::string tag;           // Selects the scripts' hooks.
+  std::string pool;                         // Empty for the embedded store, and for routes.
+  std::string routes;                       // Its entry of `routes`, or empty.
+  bool has_scripts = false;                 // Lua scripts route its requests.
+  std::string tag;                          // Selects the scripts' hooks.
+  const call::Target* routed_to = nullptr;  // Its tree or its hooks, if any. It is only compared.
   std::shared_ptr<ListenerCommands> commands;
   std::shared_ptr<local::WriteBarrier> barrier;  // See WorkerStore::guard().
   std::unique_ptr<front::Service> service;

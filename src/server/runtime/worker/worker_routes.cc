@@ -45,6 +45,8 @@ WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& pl
   const route::RouteTree::Setup setup{.loop = setup_.loop,
                                       .calls = setup_.calls,
                                       .budget = setup_.budget,
+                                      .order = order_,
+                                      .shared = setup_.shared,
                                       .pool = find_pool,
                                       .is_redis = plan->config.is_redis,
                                       .counter = find_counter,
@@ -52,7 +54,7 @@ WorkerRoutes::Slot WorkerRoutes::make(const std::shared_ptr<const RoutePlan>& pl
                                       .near_spaces = plan->near_spaces,
                                       .near_stores = &setup_.near_stores,
                                       .clock = &clock,
-                                      .writes = &setup_.writes,
+                                      .is_imitation = plan->config.mcrouter.has_value(),
                                       .seed = (std::uint64_t{device()} << 32U) | device(),
                                       .move_log = setup_.worker == 0 ? &setup_.log : nullptr};
   Slot slot{.plan = plan,

@@ -32,13 +32,13 @@ class WorkerRoutes {
     net::Loop& loop;
     call::CallPool& calls;
     base::MemoryBudget& budget;
-    route::WriteGenerations& writes;
+    route::RoutesShared& shared;
     local::NearStores& near_stores;
     base::Log& log;
     std::size_t worker = 0;
   };
 
-  explicit WorkerRoutes(const Setup& setup) : setup_(setup) {}
+  explicit WorkerRoutes(const Setup& setup) : setup_(setup), order_(setup.loop, setup.budget) {}
 
   /// The pools of the previous plan must still exist, and `clock` must outlive this object.
   void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
@@ -49,6 +49,8 @@ class WorkerRoutes {
 
   /// Ends the moving of keys in the background, because the process is ending.
   void stop_moving();
+  /// Sends the requests whose turn has come. Call it while the event loop no longer runs.
+  void send_due() { order_.send_due(); }
   /// Destroys the replaced trees that are idle. No session may still have one as its target.
   void sweep();
   /// Returns true if no tree has a request in flight.
@@ -69,6 +71,7 @@ class WorkerRoutes {
             std::vector<const call::Target*> found, const local::StoreTarget& clock);
 
   Setup setup_;
+  route::ClientOrder order_;
   std::map<std::string, Slot> slots_;
   std::vector<Slot> retired_;  // They keep their plans, which own the counters.
 };

@@ -58,7 +58,7 @@ WorkerTargets::WorkerTargets(const Worker::Setup& setup, net::Loop& loop, call::
       routes_({.loop = loop,
                .calls = calls,
                .budget = *setup.budget,
-               .writes = *setup.writes,
+               .shared = *setup.routes,
                .near_stores = *setup.near_stores,
                .log = *setup.log,
                .worker = setup.index}),
@@ -78,7 +78,7 @@ base::Result<void> WorkerTargets::open() {
                                                            .node = node_,
                                                            .clients = *setup_.clients,
                                                            .redis_host = redis_host_,
-                                                           .writes = *setup_.writes,
+                                                           .routes = *setup_.routes,
                                                            .near_stores = *setup_.near_stores,
                                                            .shared = *setup_.scripts,
                                                            .watch = *setup_.watch,
@@ -220,6 +220,7 @@ void WorkerTargets::shut() {
     pools_.shut();
     redis_pools_.shut();
     durable_.shut();
+    routes_.send_due();
     if (scripts_ != nullptr) {
       scripts_->shut();
     }

@@ -4,7 +4,7 @@
 #include "proxy/route/failover_routes.h"
 #include "proxy/route/passing_routes.h"
 #include "proxy/route/rename/rename_route.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
 #include "proxy/route/route_tree.h"
 #include "proxy/route/selecting_routes.h"
 #include "tests/unit/proxy/route/redis_rig.h"
@@ -157,6 +157,8 @@ class RedisTreeTest : public RedisRouteTest {
         RouteTree::Setup{.loop = *rig_.loop,
                          .calls = calls_,
                          .budget = budget_,
+                         .order = order_,
+                         .shared = shared_,
                          .pool = [this](std::string_view name) -> call::Target& {
                            return name == "x" ? x_ : name == "y" ? y_ : z_;
                          },
@@ -168,6 +170,8 @@ class RedisTreeTest : public RedisRouteTest {
 
   base::MemoryBudget budget_{0};
   base::Counter counter_;
+  ClientOrder order_{*rig_.loop, budget_};
+  RoutesShared shared_;
 };
 
 TEST_F(RedisTreeTest, KeysLeadToTheLongestPrefix) {

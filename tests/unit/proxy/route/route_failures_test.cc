@@ -7,7 +7,7 @@
 #include "proxy/route/bridge/bridge_route.h"
 #include "proxy/route/failover_routes.h"
 #include "proxy/route/passing_routes.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
 #include "tests/unit/proxy/route/redis_rig.h"
 
 namespace kvferry::route::route_failures_test {

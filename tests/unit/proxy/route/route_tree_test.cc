@@ -36,6 +36,8 @@ class RouteTreeTest : public NativeRouteTest {
             .loop = *rig_.loop,
             .calls = calls_,
             .budget = budget_,
+            .order = order_,
+            .shared = shared_,
             .pool = [this](std::string_view name) -> call::Target& {
               return name == "a" ? a_ : name == "b" ? b_ : c_;
             },
@@ -43,8 +45,7 @@ class RouteTreeTest : public NativeRouteTest {
             .buckets = buckets,
             .near_spaces = near_spaces_,
             .near_stores = &near_stores_,
-            .clock = &clock_,
-            .writes = &writes_},
+            .clock = &clock_},
         spec);
   }
 
@@ -54,7 +55,8 @@ class RouteTreeTest : public NativeRouteTest {
   store::Store store_{store::StoreConfig{}};
   local::NearStores near_stores_{store::kItemBytesMaxDefault};
   local::StoreTarget clock_{store_, rig_.budget, local::StoreTargetOptions{}};
-  WriteGenerations writes_;
+  ClientOrder order_{*rig_.loop, budget_};
+  RoutesShared shared_;
 };
 
 TEST_F(RouteTreeTest, APoolAloneIsSentPlainRequests) {

@@ -1,6 +1,6 @@
 #include "proxy/route/failover_routes.h"
 #include "proxy/route/passing_routes.h"
-#include "proxy/route/replicating_routes.h"
+#include "proxy/route/replicas/replicating_routes.h"
 #include "proxy/route/waiting_route.h"
 #include "tests/unit/proxy/route/native_rig.h"
 

@@ -1,24 +1,8 @@
-#include "proxy/route/replicating_routes.h"
-
-#include "core/request/key_effect.h"
+#include "proxy/route/replicas/replicating_routes.h"
 
 namespace kvferry::route {
 
 namespace {
-
-enum class Severity : std::uint8_t { Success, Negative, Error };
-
-Severity severity_of(const request::RouteReply& reply) {
-  using request::AnswerCode;
-  if (!reply.is_ok()) {
-    return Severity::Error;
-  }
-  const AnswerCode code = reply.code();
-  const bool is_negative = code == AnswerCode::End || code == AnswerCode::NotFound ||
-                           code == AnswerCode::NotStored || code == AnswerCode::Exists ||
-                           reply.bytes() == ":0\r\n";
-  return is_negative ? Severity::Negative : Severity::Success;
-}
 
 /// Returns how many children have replied with the outcome of `reply`.
 std::uint32_t votes_for(const request::RouteReply& reply, Context& context) {
@@ -35,46 +19,46 @@ std::uint32_t votes_for(const request::RouteReply& reply, Context& context) {
 
 }  // namespace
 
-void AllFastestRoute::start(RouteRun& run) {
+void AllFastestRoute::start_unled(RouteRun& run) {
   run.enqueue_all();
-  if (run.context().wait_until(1, wants_hit_ ? WaitMode::Good : WaitMode::Ok, wait_)) {
-    on_wait_over(run);
+  if (run.context().wait_until(1, wants_hit_ ? WaitMode::Good : WaitMode::Ok, replication().wait)) {
+    on_unled_wait_over(run);
   }
 }
 
-void AllFastestRoute::on_wait_over(RouteRun& run) {
+void AllFastestRoute::on_unled_wait_over(RouteRun& run) {
   answer_with_hit_or_final_error(run, wants_hit_ ? final_errors_ : FinalErrors::Ignore);
 }
 
-void AllSyncRoute::start(RouteRun& run) {
+void AllSyncRoute::start_unled(RouteRun& run) {
   run.enqueue_all();
   if (run.context().wait_until(run.child_count(), WaitMode::Any, std::nullopt)) {
-    on_wait_over(run);
+    on_unled_wait_over(run);
   }
 }
 
-void AllSyncRoute::on_wait_over(RouteRun& run) {
+void AllSyncRoute::on_unled_wait_over(RouteRun& run) {
   std::uint32_t chosen = run.child_count() - 1;
   for (std::uint32_t i = 0; i < run.child_count(); ++i) {
     if (!run.is_ok(i)) {
       run.answer_with(i);
       return;
     }
-    if (returns_worst_ && severity_of(run.context().reply(i)) == Severity::Negative) {
+    if (replication().returns_worst && severity_of(run.context().reply(i)) == Severity::Negative) {
       chosen = i;
     }
   }
   run.answer_with(chosen);
 }
 
-void AllMajorityRoute::start(RouteRun& run) {
+void AllMajorityRoute::start_unled(RouteRun& run) {
   run.enqueue_all();
   if (run.context().wait_until(run.child_count() / 2 + 1, WaitMode::Any, std::nullopt)) {
-    on_wait_over(run);
+    on_unled_wait_over(run);
   }
 }
 
-void AllMajorityRoute::on_wait_over(RouteRun& run) {
+void AllMajorityRoute::on_unled_wait_over(RouteRun& run) {
   Context& context = run.context();
   do {
     std::uint32_t leader = 0;
@@ -93,7 +77,7 @@ void AllMajorityRoute::on_wait_over(RouteRun& run) {
   } while (context.wait_until(1, WaitMode::Any, std::nullopt));
 }
 
-void AllAsyncRoute::start(RouteRun& run) {
+void AllAsyncRoute::start_unled(RouteRun& run) {
   run.enqueue_all();
   // Only a wait sends the requests. This one would end in the next event-loop iteration, so the
   // route cancels it.
@@ -103,11 +87,11 @@ void AllAsyncRoute::start(RouteRun& run) {
   run.answer_null();
 }
 
-void AllAsyncRoute::on_wait_over(RouteRun& run) {
+void AllAsyncRoute::on_unled_wait_over(RouteRun& run) {
   run.answer_null();
 }
 
-void SplitRoute::start(RouteRun& run) {
+void SplitRoute::start_unled(RouteRun& run) {
   if (is_copied(run.request())) {
     run.enqueue_all();
   } else {
@@ -118,11 +102,7 @@ void SplitRoute::start(RouteRun& run) {
   }
 }
 
-bool SplitRoute::is_copied(const request::RouteRequest& request) const {
-  return replication().covers(request.key()) && (!writes_only_ || request::may_change(request));
-}
-
-void SplitRoute::on_wait_over(RouteRun& run) {
+void SplitRoute::on_unled_wait_over(RouteRun& run) {
   run.answer_with(0);
 }
 

@@ -1,0 +1,364 @@
+#include "proxy/route/replicas/replicating_route.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <span>
+
+#include "core/base/line_end.h"
+#include "core/protocol/redis_commands/block_requests.h"
+#include "core/protocol/redis_commands/command_ids.h"
+#include "core/request/key_effect.h"
+#include "proxy/route/final_error.h"
+#include "proxy/route/replicas/script_calls.h"
+
+namespace kvferry::route {
+namespace {
+
+using request::RedisCommandOrBlock;
+
+/// The values of RouteRun::tries.
+enum Stage : std::uint8_t { kUnled, kAwaitsFirst, kAwaitsQuorum };
+/// The value of RouteRun::mark for a request with a recorded script.
+constexpr std::uint64_t kRecorded = 1;
+
+std::uint32_t count_ok(RouteRun& run) {
+  std::uint32_t count = 0;
+  for (std::uint32_t i = 0; i < run.child_count(); ++i) {
+    count += run.is_ok(i) ? 1U : 0U;
+  }
+  return count;
+}
+
+/// Returns whether the first child has run the request, or has found fault with it.
+bool has_first_decided(RouteRun& run) {
+  return run.is_ok(0) || (run.context().is_complete(0) && is_final_error(run.context().reply(0)));
+}
+
+/// Makes `out` the write that a successful `conditional` with a CAS value has amounted to.
+bool remove_cas(const request::RouteRequest& conditional, request::RouteRequest& out) {
+  if (conditional.is_meta()) {
+    out.borrow(conditional);
+    return out.replace_flag_token('C', {}) == request::EditError::None;
+  }
+  return out.assign(fmt::format("set {} {} {} {}\r\n", conditional.key(), conditional.token(3),
+                                conditional.token(4), conditional.token(5)),
+                    conditional.value_with_end());
+}
+
+}  // namespace
+
+Severity severity_of(const request::RouteReply& reply) {
+  using request::AnswerCode;
+  if (!reply.is_ok()) {
+    return Severity::Error;
+  }
+  const AnswerCode code = reply.code();
+  const bool is_negative = code == AnswerCode::End || code == AnswerCode::NotFound ||
+                           code == AnswerCode::NotStored || code == AnswerCode::Exists ||
+                           reply.bytes() == ":0\r\n";
+  return is_negative ? Severity::Negative : Severity::Success;
+}
+
+ReplicatingRoute::ReplicatingRoute(const RouteSetup& setup, Replication replication)
+    : WaitingRoute(setup), replication_(std::move(replication)) {}
+
+call::Explanation ReplicatingRoute::explain(const redis::Request& request) {
+  call::Explanation told = NativeRoute::explain(request);
+  if (told.error.empty() && request::may_write(request.command)) {
+    told.error = find_obstacle(RedisCommandOrBlock(request), traits_of(request));
+  }
+  return told;
+}
+
+call::RedisPinPtr ReplicatingRoute::pin(call::Call& call, const redis::Request& request,
+                                        call::PinUse use) {
+  call::RedisPinPtr first = NativeRoute::pin(call, request, use);
+  const bool has_effect = use == call::PinUse::Transaction || request.command.is_write();
+  return first != nullptr && has_effect && children().size() > 1 ? pin_first(std::move(first), use)
+                                                                 : std::move(first);
+}
+
+bool ReplicatingRoute::is_copied(const request::RouteRequest& request) const {
+  return replication_.share.covers(request.key()) &&
+         (!replication_.writes_only || request::may_change(request));
+}
+
+void ReplicatingRoute::start(RouteRun& run) {
+  request::RouteCommand* const command = run.request().redis();
+  if (command == nullptr && setup().is_imitation) {
+    start_unled(run);
+    return;
+  }
+  const RequestTraits traits = traits_of(run.request());
+  const bool is_race =
+      replication_.quorum == Quorum::Any || replication_.quorum == Quorum::Majority;
+  if (command == nullptr ? traits == 0
+                         : is_race && !request::may_write(command->command()) &&
+                               (traits & (first_only() | bit_of(RequestTrait::Script))) == 0) {
+    start_unled(run);
+  } else if (command == nullptr) {
+    start_memcache(run);
+  } else {
+    start_redis(run, *command, traits);
+  }
+}
+
+void ReplicatingRoute::on_wait_over(RouteRun& run) {
+  if (run.tries == kUnled) {
+    on_unled_wait_over(run);
+  } else if (run.tries == kAwaitsFirst) {
+    send_effect(run);
+  } else {
+    confirm(run);
+  }
+}
+
+void ReplicatingRoute::start_memcache(RouteRun& run) {
+  const request::RouteRequest& request = run.request();
+  const bool is_conditional =
+      request.command() == memcache::Command::Cas ||
+      (request.command() != memcache::Command::Mg && request.find_flag('C').is_found);
+  if (is_conditional && is_copied(request)) {
+    send_special(run, Followers::None);
+  } else {
+    send_plain(run);
+  }
+}
+
+void ReplicatingRoute::start_redis(RouteRun& run, request::RouteCommand& command,
+                                   RequestTraits traits) {
+  const bool may_write = request::may_write(command.command());
+  if (children().size() == 1 || (!may_write && (traits & first_only()) != 0)) {
+    run.enqueue(0);
+    confirm(run);
+    return;
+  }
+  if ((traits & bit_of(RequestTrait::Script)) != 0 && setup().scripts != nullptr) {
+    if (const redis::Request* const request = command.ask().request;
+        request != nullptr && request->command.id == redis::Id::ScriptExists) {
+      run.answer_text(list_known_scripts(*request, *setup().scripts), memcache::ReplyCode::Value);
+      return;
+    }
+    run.mark = prepare_scripts(command, *setup().scripts) ? kRecorded : 0;
+  }
+  std::string error = may_write ? find_obstacle(command.ask(), traits) : std::string();
+  if (run.mark == kRecorded && children().front().renames_keys) {
+    error = refusal_text(row(), command.name(),
+                         "the script uses chance or the clock, and the first child renames its "
+                         "keys; put the rename route above this one");
+  }
+  if (!error.empty()) {
+    run.refuse(error);
+  } else if (run.is_pinned() || run.mark == kRecorded ||
+             (traits & bit_of(RequestTrait::Chance)) != 0) {
+    const bool is_alike = !command.is_block() && run.mark != kRecorded;
+    send_special(run, is_alike ? Followers::SameCommand : Followers::None);
+  } else {
+    send_plain(run);
+  }
+}
+
+std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask,
+                                            RequestTraits traits) const {
+  std::string error;
+  const auto has_effect = [&](const redis::Request& request) {
+    if (const std::string_view reason = find_effect_obstacle(request); !reason.empty()) {
+      error = refusal_text(row(), request.command.name, reason);
+    }
+    return error.empty();
+  };
+  if ((traits & bit_of(RequestTrait::Chance)) != 0) {
+    static_cast<void>(ask.request != nullptr ? has_effect(*ask.request)
+                                             : redis::for_each_request(*ask.block, has_effect));
+  }
+  const redis::Routing routing = ask.command().routing;
+  if (traits == 0 && (routing == redis::Routing::SingleKey || routing == redis::Routing::SplitKeys))
+      [[likely]] {
+    return error;
+  }
+  const std::size_t count = replication_.is_best_effort ? 1 : children().size();
+  for (std::size_t i = 0; i < count && error.empty(); ++i) {
+    // The other children get a blocking pop as its effect, which has only one of its keys.
+    if (i == 0 || routing != redis::Routing::Blocked ||
+        (traits & bit_of(RequestTrait::NamesKeys)) == 0) {
+      error = find_child_error(children()[i], ask, traits);
+    }
+  }
+  return error;
+}
+
+/// A child that would accept a command into a transaction has all its keys on one server.
+std::string ReplicatingRoute::find_child_error(const RouteChild& child,
+                                               const RedisCommandOrBlock& ask,
+                                               RequestTraits traits) const {
+  call::BlockPlace place;
+  std::string error;
+  const auto joins = [&](const redis::Request& request) {
+    error = child.target->join(request, place);
+    return error.empty();
+  };
+  if (!child.serves_redis()) {
+    return error;
+  }
+  if (ask.request == nullptr) {
+    redis::for_each_request(*ask.block, joins);
+  } else if (ask.command().key_rule == redis::KeyRule::None ||
+             (traits & bit_of(RequestTrait::HiddenKeys)) != 0) {
+    error = child.target->explain(*ask.request).error;
+  } else {
+    joins(*ask.request);
+  }
+  return error;
+}
+
+void ReplicatingRoute::enqueue_others(RouteRun& run, request::RouteRequest& request) const {
+  for (std::uint32_t i = 1; i < children().size(); ++i) {
+    run.context().enqueue(i, request);
+  }
+}
+
+void ReplicatingRoute::send_plain(RouteRun& run) {
+  run.enqueue(0);
+  const request::RouteCommand* const command = run.request().redis();
+  if (command == nullptr || replication_.share.is_whole() || command->command().sole_key != 0) {
+    if (is_copied(run.request())) {
+      enqueue_others(run, run.request());
+    }
+  } else if (!replication_.writes_only || request::may_write(command->command())) {
+    request::RouteRequest& copy = run.side_request();
+    copy_.add(command->ask());
+    if (copy_.move_to(copy.begin_command(), command->ask())) {
+      enqueue_others(run, copy);
+    }
+  }
+  confirm(run);
+}
+
+void ReplicatingRoute::send_special(RouteRun& run, Followers followers) {
+  if (has_later_holders()) {
+    run.hold_until_settled();
+  } else {
+    run.hold(followers);
+  }
+  run.tries = kAwaitsFirst;
+  run.enqueue(0);
+  if (run.context().wait_for(0, std::nullopt)) {
+    send_effect(run);
+  }
+}
+
+void ReplicatingRoute::send_effect(RouteRun& run) {
+  const request::RouteReply& reply = run.context().reply(0);
+  request::RouteRequest& effect = run.side_request();
+  bool has_effect = false;
+  if (const request::RouteCommand* const command = run.request().redis()) {
+    if (reply.is_ok()) {
+      copy_.add_effect(command->ask(), reply.bytes());
+    }
+    has_effect = copy_.move_to(effect.begin_command(), command->ask());
+  } else {
+    has_effect = severity_of(reply) == Severity::Success && remove_cas(run.request(), effect);
+  }
+  if (has_effect) {
+    effect.keep();
+    enqueue_others(run, effect);
+  }
+  run.context().reply(0).keep();  // A child may reuse the buffer that the reply lies in.
+  confirm(run);
+}
+
+/// An element that a blocking command has popped must reach the client, whatever other children do.
+Quorum ReplicatingRoute::quorum_of(RouteRun& run) const {
+  return run.is_blocking() ? Quorum::First : replication_.quorum;
+}
+
+/// Sends what is queued, and answers once the quorum is reached or can no longer be.
+void ReplicatingRoute::confirm(RouteRun& run) {
+  Context& context = run.context();
+  if (std::exchange(run.tries, kAwaitsQuorum) != kAwaitsQuorum) {
+    run.begun = loop().now();
+    const bool is_alone =
+        quorum_of(run) == Quorum::First && !context.is_used(run.child_count() - 1);
+    context.send_now(quorum_of(run) == Quorum::All || is_alone);
+    run.end_hold();
+  }
+  while (context.inflight() != 0 && !is_confirmed(run)) {
+    std::optional<base::Micros> left = replication_.wait;
+    if (left) {
+      *left -= std::chrono::ceil<base::Micros>(loop().now() - run.begun);
+      if (left->count() <= 0) {
+        break;
+      }
+    }
+    if (!context.wait_until(1, WaitMode::Any, left)) {
+      return;
+    }
+  }
+  answer(run);
+}
+
+bool ReplicatingRoute::is_confirmed(RouteRun& run) const {
+  const bool has_first = run.context().is_complete(0);
+  switch (quorum_of(run)) {
+    case Quorum::None:
+      return true;
+    case Quorum::First:
+      return has_first;
+    case Quorum::Any:
+      return has_first_decided(run) || (has_first && count_ok(run) != 0);
+    case Quorum::Majority:
+      return (has_first_decided(run) && !run.is_ok(0)) ||
+             (has_first && count_ok(run) > run.child_count() / 2);
+    case Quorum::All:
+      break;
+  }
+  return false;
+}
+
+std::uint32_t ReplicatingRoute::choose_reply(RouteRun& run) const {
+  Context& context = run.context();
+  const bool is_reached = is_confirmed(run);
+  const bool may_change = request::may_change(run.request());
+  std::uint32_t chosen = 0;
+  for (std::uint32_t i = 1; i < run.child_count() && quorum_of(run) != Quorum::First; ++i) {
+    if (!run.is_ok(0)) {
+      if (is_reached && !has_first_decided(run) && run.is_ok(i)) {
+        return i;
+      }
+    } else if (!is_reached && context.is_complete(i)) {
+      // A read's error on another child, such as NOGROUP, says only that this child lacks data.
+      if (!run.is_ok(i) && (may_change || !is_final_error(context.reply(i)))) {
+        return i;
+      }
+      if (replication_.returns_worst && severity_of(context.reply(i)) == Severity::Negative) {
+        chosen = i;
+      }
+    }
+  }
+  return chosen;
+}
+
+void ReplicatingRoute::answer(RouteRun& run) const {
+  if (replication_.quorum == Quorum::None) {
+    run.answer_null();
+    return;
+  }
+  const std::uint32_t child = choose_reply(run);
+  const request::RouteReply& reply = run.context().reply(child);
+  const request::RouteCommand* const command = run.request().redis();
+  if (command != nullptr && child != 0 && !reply.failure() && reply.bytes().starts_with('-')) {
+    // The client must not take the error for one of a command that has not run.
+    run.answer_text(fmt::format("-ERR kvferry: the command has run on the route's first child, but "
+                                "another child answered: {}",
+                                reply.bytes().substr(1)),
+                    memcache::ReplyCode::ServerError,
+                    call::outcome_unknown(call::FailureKind::Rejected));
+  } else if (command != nullptr && child == 0 && run.mark == kRecorded && run.is_ok(0)) {
+    const std::string text = without_recordings(command->ask(), reply.bytes());
+    run.answer_text(text, call::redis_reply_code(text[0], text[1]));
+  } else {
+    run.answer_with(child);
+  }
+}
+
+}  // namespace kvferry::route

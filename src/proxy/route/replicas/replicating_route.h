@@ -1,0 +1,87 @@
+// ReplicatingRoute is the base of routes that send a write to more than one child.
+//
+// Its first child leads the requests whose reply must agree with later ones: Redis writes, and all
+// requests with a CAS value. A subclass decides about the others.
+//
+//   plain:    request --> all children ------------------------> confirm --> first child's reply
+//   special:  request --> first child --its effect--> the others --/
+//
+// A request is special if the children could run it differently. That holds for the traits Chance,
+// Blocks and Watch, for a recorded script, and for a write with a CAS value. Pins belong to the
+// first child.
+//
+// Threads: It is used on one worker.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "proxy/route/replicas/key_share.h"
+#include "proxy/route/replicas/redis_copy.h"
+#include "proxy/route/waiting_route.h"
+
+namespace kvferry::route {
+
+/// The children that must have answered a led request before its client gets a reply.
+enum class Quorum : std::uint8_t {
+  None,      // The reply is that of an empty server.
+  First,     // The first child.
+  Any,       // The first child, and one more if that has failed.
+  Majority,  // The first child, and a majority without an error.
+  All,
+};
+
+struct Replication {
+  Quorum quorum = Quorum::First;
+  std::optional<base::Micros> wait{};  // For the quorum.
+  bool returns_worst = false;  // A miss or a declined write takes precedence over a success.
+  KeyShare share{};
+  bool writes_only = false;
+  bool is_best_effort = false;  // What the other children refuse is served all the same.
+};
+
+enum class Severity : std::uint8_t { Success, Negative, Error };
+Severity severity_of(const request::RouteReply& reply);
+
+class ReplicatingRoute : public WaitingRoute {
+ public:
+  ReplicatingRoute(const RouteSetup& setup, Replication replication);
+
+  call::Explanation explain(const redis::Request& request) final;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
+
+ protected:
+  /// These serve the requests that the first child does not lead.
+  virtual void start_unled(RouteRun& run) = 0;
+  virtual void on_unled_wait_over(RouteRun& run) = 0;
+
+  const Replication& replication() const { return replication_; }
+  /// Returns whether the other children get `request`, which has at most one key.
+  bool is_copied(const request::RouteRequest& request) const;
+
+ private:
+  void start(RouteRun& run) final;
+  void on_wait_over(RouteRun& run) final;
+
+  void start_memcache(RouteRun& run);
+  void start_redis(RouteRun& run, request::RouteCommand& command, RequestTraits traits);
+  /// Returns the error for a write that would run on only some children, or an empty text.
+  std::string find_obstacle(const request::RedisCommandOrBlock& ask, RequestTraits traits) const;
+  std::string find_child_error(const RouteChild& child, const request::RedisCommandOrBlock& ask,
+                               RequestTraits traits) const;
+  void send_plain(RouteRun& run);
+  void send_special(RouteRun& run, Followers followers);
+  void send_effect(RouteRun& run);
+  void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
+  void confirm(RouteRun& run);
+  bool is_confirmed(RouteRun& run) const;
+  std::uint32_t choose_reply(RouteRun& run) const;
+  void answer(RouteRun& run) const;
+  Quorum quorum_of(RouteRun& run) const;
+
+  Replication replication_;
+  RedisCopy copy_{replication_.share};
+};
+
+}  // namespace kvferry::route

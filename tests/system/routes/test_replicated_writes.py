@@ -1,0 +1,205 @@
+"""A route that replicates keeps equal children equal, and answers as its first child does."""
+
+import hashlib
+
+import pytest
+
+from support.process import wait_for
+from support.redis import ReplyError, value_of
+from support.routed_servers import contents, pipeline, send_all, wait_blocked, wait_equal
+from support.wire import storage
+
+ALLSYNC = "{allsync: {children: [a, b]}}"
+ROUTES = {
+    "allsync": ALLSYNC,
+    "allfirst": "{allfirst: {children: [a, b]}}",
+    "allfastest": "{allfastest: {children: [a, b]}}",
+    "allmajority": "{allmajority: {children: [a, b]}}",
+    "split": "{split: {child_a: a, child_b: b}}",
+    "nested": "{readwrite: {read: a, write: {allfirst: {children: [a, {allsync: {children: [c, b]}}]}}}}",
+}
+EACH_ROUTE = pytest.mark.parametrize("route", ROUTES.values(), ids=ROUTES.keys())
+COUNT = "return redis.call('INCR', KEYS[1])"
+DRAW = """local taken = redis.call('SPOP', KEYS[1], 3)
+local first = table.remove(taken, 1)
+redis.call('RPUSH', KEYS[2], first, 0.1, 1e15, math.random(), unpack(redis.call('TIME')))
+redis.call('XADD', KEYS[3], '*', 'first', first)
+return {first, taken} -- The wrapper must survive this comment."""
+MEMBERS = " ".join("m%d" % number for number in range(200))
+
+
+@EACH_ROUTE
+@pytest.mark.parametrize("version", [2, 3])
+def test_the_other_children_get_the_effect_of_chance(redis_route, route, version):
+    routed = redis_route(route)
+    replies = pipeline(
+        routed.connect(version=version), "SADD e " + MEMBERS, "SPOP e", "SPOP e 10", "SADD e late", "SPOP none", "SPOP e 0",
+        "XGROUP CREATE s g 0 MKSTREAM", *["XADD s MAXLEN 8 * f v"] * 10, "XADD none NOMKSTREAM * f v",
+        "XREADGROUP GROUP g one COUNT 3 STREAMS s >", "XREADGROUP GROUP g one BLOCK 10 COUNT 2 NOACK STREAMS s >",
+        "XREADGROUP GROUP g one STREAMS s 0", "XAUTOCLAIM s g two 0 0 COUNT 1", "XAUTOCLAIM s g three 999999 0 JUSTID",
+        "MULTI", "SPOP e 5", "INCR e", "XADD s * f v", "INCR n", "EXEC", ("EVAL", DRAW, 3, "e", "l", "s"),
+        "WATCH e", "MULTI", ("EVAL", DRAW, 3, "e", "l", "s"), "SPOP e", "EXEC")
+    assert not any(isinstance(reply, ReplyError) for reply in replies), replies
+    first, others = replies[-1][0]
+    stored = wait_equal(routed.direct("a"), routed.direct("b"))
+    assert len(stored["e"]) == 201 - 23
+    assert not {replies[1], *replies[2], first, *others} & set(stored["e"])
+    assert stored["l"][6:9] == [first, b"0.10000000000000001", b"1000000000000000"]
+
+
+@EACH_ROUTE
+def test_a_claim_by_idle_time_takes_the_same_entries_everywhere(redis_route, route):
+    routed = redis_route(route)
+    pipeline(routed.client, "XADD s 1-1 f v", "XADD s 2-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g one STREAMS s >")
+    wait_equal(routed.direct("a"), routed.direct("b"))
+    routed.direct("a").value("XCLAIM", "s", "g", "one", 0, "1-1", "IDLE", 90000, "JUSTID")
+    assert routed.client.value("XCLAIM", "s", "g", "two", 60000, "1-1", "2-1", "JUSTID") == [b"1-1"]
+    assert [entry[1] for entry in wait_equal(routed.direct("a"), routed.direct("b"))["s"][2][0]] == [b"two", b"one"]
+
+
+@EACH_ROUTE
+def test_a_blocking_pop_reaches_every_child(redis_route, route):
+    routed = redis_route(route)
+    pops = ["BLPOP none l 1", "BRPOP l 1", "BLMPOP 1 2 none l RIGHT COUNT 2", "BLMPOP 1 1 l LEFT", "BLMOVE l m LEFT RIGHT 1",
+            "BRPOPLPUSH l m 1", "BZPOPMIN z 1", "BZPOPMAX none z 1", "BZMPOP 1 1 z MIN COUNT 2", "BLPOP none 0.01"]
+    replies = pipeline(routed.client, "RPUSH l x y x 4 5 6 x y x", "ZADD z 1 p 2 q 3 r 4 s 5 t", *pops)
+    assert (replies[2], replies[-1]) == ([b"l", b"x"], None)
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {"l": [b"4", b"5"], "m": [b"6", b"x"], "z": [b"s", b"4"]}
+
+
+def test_a_pop_removes_no_other_job_from_a_new_child_and_survives_its_failure(redis_route):
+    routed = redis_route(ALLSYNC)
+    routed.direct("a").value("RPUSH", "jobs", "old")
+    assert pipeline(routed.client, "RPUSH jobs new", "BLPOP jobs 1") == [2, [b"jobs", b"old"]]
+    wait_equal(routed.direct("a"), routed.direct("b"))
+    routed.servers["b"].kill()
+    assert routed.client.value("BLPOP", "jobs", 1) == [b"jobs", b"new"]
+
+
+def test_a_blocked_worker_follows_each_step_of_a_migration(redis_route):
+    routed = redis_route("a")
+    worker, old = routed.connect(), routed.direct("a")
+    send_all(worker, "BLPOP jobs 0")
+    wait_blocked(old)
+    routed.reload(ALLSYNC)
+    routed.reload("b")
+    wait_blocked(old, 0)
+    assert routed.client.value("RPUSH", "jobs", "one") == 1
+    assert value_of(worker.receive_reply()) == [b"jobs", b"one"]
+
+
+@EACH_ROUTE
+def test_a_child_that_a_reload_adds_runs_a_known_script_once(redis_route, route):
+    routed = redis_route("a")
+    sha = routed.client.value("SCRIPT", "LOAD", COUNT)
+    routed.reload(route)
+    assert pipeline(routed.connect(), ("EVALSHA", sha, 1, "n"), "MULTI", ("EVALSHA", sha, 1, "n"), "EXEC")[::3] == [1, [2]]
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {"n": b"2"}
+
+
+def test_a_script_that_only_one_child_knows_runs_nowhere(redis_route):
+    routed = redis_route(ALLSYNC)
+    sha = routed.direct("a").value("SCRIPT", "LOAD", COUNT)
+    assert sha.decode() == hashlib.sha1(COUNT.encode()).hexdigest()
+    exists, called = pipeline(routed.client, ("SCRIPT", "EXISTS", sha), ("EVALSHA", sha, 1, "n"))
+    assert (exists, str(called).split()[0]) == ([0], "NOSCRIPT")
+    assert pipeline(routed.client, ("EVAL", COUNT, 1, "n"), ("SCRIPT", "EXISTS", sha), ("EVALSHA", sha, 1, "n")) == [1, [1], 2]
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {"n": b"2"}
+
+
+@pytest.mark.parametrize("version", [2, 3])
+@pytest.mark.parametrize("tail", [
+    "return nil", "return false", "return {1, {2}, 'x', 2.5}", "return redis.status_reply('FINE')", "error('broken')",
+    "return redis.error_reply('OWN error')", "return redis.call('LPOP', KEYS[1])", "return redis.pcall('LPOP', KEYS[1])",
+    "redis.setresp(3) return redis.call('HGETALL', 'none')", "this is no Lua"])
+def test_a_recorded_script_has_the_reply_of_a_plain_one(redis_route, redis_server, redis_wire, version, tail):
+    routed = redis_route(ALLSYNC)
+    script = "#!lua\nredis.call('SET', KEYS[1], redis.call('TIME')[2]) " + tail
+    got, wanted = (client.command("EVAL", script, 1, "k")
+                   for client in (routed.connect(version=version), redis_wire(redis_server().port, version=version)))
+    assert got.split()[0] == wanted.split()[0] if wanted.startswith(b"-") else got == wanted
+    assert len(wait_equal(routed.direct("a"), routed.direct("b"))) == (tail != "this is no Lua")
+
+
+@EACH_ROUTE
+def test_a_write_has_the_reply_of_the_first_child(redis_route, route):
+    routed = redis_route(route)
+    routed.direct("a").value("MSET", "count", 5, "lock", "first")
+    assert pipeline(routed.client, *["INCR count"] * 20, "SET lock second NX") == [*range(6, 26), None]
+
+
+def test_allsync_does_not_pass_another_childs_error_off_as_the_commands(redis_route):
+    routed = redis_route(ALLSYNC)
+    pipeline(routed.direct("a"), "SET old 1", "XGROUP CREATE s g 0 MKSTREAM")
+    assert "has run on the route's first child" in str(routed.client.value("RENAME", "old", "new"))
+    assert pipeline(routed.client, "GET new", "XPENDING s g - + 1") == [b"1", []]
+
+
+@pytest.mark.parametrize("kind", ["allfastest", "allmajority", "random", "failover"])
+def test_a_cursor_stays_with_the_first_child(redis_route, kind):
+    routed = redis_route("{%s: {children: [a, b, c]%s}}" % (kind, ", shuffle: true" * (kind == "failover")))
+    for name in "abc":
+        pipeline(routed.direct(name), "SADD e " + MEMBERS, "MSET " + " ".join(each + " 1" for each in MEMBERS.split()))
+    for command, extra in ((("SCAN",), {b"e"}), (("SSCAN", "e"), set())):
+        cursor, seen = 0, set()
+        while cursor != b"0":
+            cursor, page = routed.client.value(*command, cursor, "COUNT", 5)
+            seen.update(page)
+        assert seen == set(MEMBERS.encode().split()) | extra
+    assert b"scan:" not in routed.direct("b").value("INFO", "commandstats")
+
+
+def test_a_partial_mirror_gets_each_write_of_its_own_keys(redis_route):
+    routed = redis_route("{split: {child_a: a, child_b: b, percent: 50, writes_only: true}}")
+    keys, mirror = ["k%d" % number for number in range(40)], routed.direct("b")
+
+    def settled() -> dict:
+        """The mirror has run the earlier writes once it has answered a later one."""
+        sha = routed.client.value("SCRIPT", "LOAD", "return 1")
+        wait_for(lambda: mirror.value("SCRIPT", "EXISTS", sha) == [1], 5, "the mirror has caught up")
+        mirror.value("SCRIPT", "FLUSH")
+        return contents(mirror)
+
+    pipeline(routed.client, *("SET %s 1" % key for key in keys))
+    own = sorted(settled())
+    other = [key for key in keys if key not in own]
+    assert len(own) > 5 < len(other)
+    pipeline(routed.client, "MSET " + " ".join(key + " 2" for key in other + own))
+    assert settled() == dict.fromkeys(own, b"2")
+    pipeline(routed.client, "MULTI", "INCR " + other[0], "INCR " + own[0], "EXEC", "RENAME %s %s" % (other[0], own[1]),
+             "RENAME %s %s" % (own[2], other[1]), "DEL " + " ".join(other[2:] + own[3:]))
+    assert settled() == {own[0]: b"3"}
+
+
+@pytest.mark.parametrize("children", ["[a, {levels: {l1: c, l2: b, ttl: 9}}]", "[{levels: {l1: c, l2: b, ttl: 9}}, a]"])
+def test_what_one_child_refuses_runs_on_none(redis_route, children):
+    routed = redis_route("{allfirst: {children: %s}}" % children)
+    assert routed.client.value("SET", "k", 1) == b"OK"
+    replies = pipeline(routed.client, "FLUSHDB", "MOVE k 1", "MULTI", "DEL k", "SELECT 1", "EXEC")
+    assert all("the levels route refuses" in str(replies[at]) for at in (0, 1, -1)), replies
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {"k": b"1"}
+
+
+@pytest.mark.parametrize("name", ["allsync", "allfirst", "allfastest", "allmajority", "split"])
+def test_a_cas_changes_all_children_or_none(memcached_route, name):
+    routed = memcached_route(ROUTES[name])
+    client, children = routed.client, [routed.direct("a"), routed.direct("b")]
+    for _ in range(5):
+        children[1].ask(storage("set", "other", b"x"), b"STORED\r\n")
+
+    def token() -> int:
+        return int(client.ask_line(b"mg k c\r\n").split(b" c")[1])
+
+    def all_have(reply: bytes):
+        for child in children:
+            wait_for(lambda child=child: child.ask_line(b"mg k s f\r\n") == reply, 5, "each child has the item")
+
+    client.ask(storage("set", "k", b"1"), b"STORED\r\n")
+    old = token()
+    client.ask(storage("cas", "k", b"22", flags=7, tail=" %d" % old), b"STORED\r\n")
+    all_have(b"HD s2 f7\r\n")
+    client.ask(storage("cas", "k", b"333", tail=" %d" % old) + b"md k C%d\r\n" % old, b"EXISTS\r\nEX\r\n")
+    client.ask(b"ms k 4 C%d\r\n4444\r\n" % token(), b"HD\r\n")
+    all_have(b"HD s4 f0\r\n")
+    client.ask(b"md k C%d\r\n" % token(), b"HD\r\n")
+    all_have(b"EN\r\n")
