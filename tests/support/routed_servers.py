@@ -10,8 +10,9 @@ from support.redis import request, value_of
 class Routed:
     """The pools have the one-letter names that the route mentions, and one server each."""
 
-    def __init__(self, kvferry, start_server, connect, files, route: str, workers: int = 2):
+    def __init__(self, kvferry, start_server, connect, files, route: str, workers: int = 2, timeout: str = "20s"):
         self.start_server, self.connect_to, self.files, self.workers, self.servers = start_server, connect, files, workers, {}
+        self.timeout = timeout
         self.proxy = kvferry(self.config(route))
         self.port = self.proxy.port()
         self.client = self.connect()
@@ -20,7 +21,8 @@ class Routed:
         names = sorted(set(re.findall(r"(?<![\w'])[abc](?![\w':])", route)))
         self.servers.update({name: self.start_server() for name in names if name not in self.servers})
         pools = {name: [self.servers[name].port if self.files is route_files else self.servers[name]] for name in names}
-        return self.files.config(route if route.startswith("map") else "default: " + route, workers=self.workers, **pools)
+        text = self.files.config(route if route.startswith("map") else "default: " + route, workers=self.workers, **pools)
+        return text.replace("timeout: 2s", "timeout: " + self.timeout)
 
     def connect(self, **options):
         return self.connect_to(self.port, **options)
