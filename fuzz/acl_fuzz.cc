@@ -48,10 +48,10 @@ void check_rules(std::string_view text) {
     text.remove_prefix(std::min(rule.size() + 1, text.size()));
   }
   std::vector<ListProblem> problems;
-  UserList list;
-  list.read_line(user_line(user), 1, problems);
+  UserListReader reader;
+  reader.read_line(user_line(user), 1, problems);
   require(problems.empty());
-  const UserPtr again = list.find("u");
+  const UserPtr again = reader.list().find("u");
   require(again->rules_text() == user.rules_text());
   check_same_answers(user, *again);
 }

@@ -240,12 +240,12 @@ std::optional<acl::UserList> UserCheck::load(bool reads_files) {
       return std::nullopt;
     }
   }
-  acl::UserList users;
+  acl::UserListReader users;
   std::vector<ListProblem> told;  // These were already reported when the lines were read.
   for (const UserLine& line : model_.process.users) {
     users.read_line(line.text, line.where.line, told);
   }
-  return told.empty() ? std::optional(std::move(users)) : std::nullopt;
+  return told.empty() ? std::optional(users.list()) : std::nullopt;
 }
 
 void UserCheck::check_pool(const acl::User& user) {
@@ -316,7 +316,7 @@ void read_open_commands(const Value& value, Reader& reader, std::vector<std::str
 }
 
 void read_users(const Value& value, Reader& reader, std::vector<UserLine>& out) {
-  acl::UserList seen;
+  acl::UserListReader seen;
   for (const Node* item : value.node->items) {
     if (!item->is_scalar() || item->text.find_first_not_of(' ') == std::string::npos) {
       reader.fail(*item, "E-acl", "users",
@@ -358,7 +358,7 @@ base::Result<acl::UserList> load_users(const ProcessOptions& process) {
   if (!process.acl_file.empty()) {
     return load_user_file(process.acl_file);
   }
-  acl::UserList users;
+  acl::UserListReader users;
   std::vector<ListProblem> problems;
   for (const UserLine& line : process.users) {
     const base::Result<std::string> text = with_secrets(line, process.secret_files);
@@ -372,7 +372,7 @@ base::Result<acl::UserList> load_users(const ProcessOptions& process) {
                          "users: " + user_problem_text(problems.front(), *text));
     }
   }
-  return users;
+  return users.list();
 }
 
 void check_users(const Model& model, bool reads_files, LoadState& state) {

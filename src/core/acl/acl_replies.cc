@@ -173,9 +173,10 @@ void Answer::get_user() {
     reply_.bulk(flag);
   }
   reply_.bulk("passwords");
-  reply_.array(user->passwords().size());
-  for (const PasswordHash& hash : user->passwords()) {
-    reply_.bulk(hash.text());
+  const auto hashes = user->passwords().entries();
+  reply_.array(hashes.size());
+  for (const auto* const hash : hashes) {
+    reply_.bulk(hash->text);
   }
   rules_of(user->selectors().front());
   const std::span<const Selector> others = user->selectors().subspan(1);

@@ -47,12 +47,13 @@ void CommandRules::allow_all() {
   later_allowed_ = later_forbidden_ = 0;
   first_arguments_.clear();
   module_commands_.clear();
+  forbidden_module_commands_ = 0;
   note_all();
 }
 
 void CommandRules::note_all() {
   has_all_ = allows_later_ && later_forbidden_ == 0 && allowed_.count() == redis::command_count() &&
-             std::ranges::all_of(module_commands_, &ModuleCommand::is_allowed);
+             forbidden_module_commands_ == 0;
 }
 
 bool CommandRules::has_none() const noexcept {
@@ -62,7 +63,7 @@ bool CommandRules::has_none() const noexcept {
 
 void CommandRules::set_one(redis::CommandId id, bool is_allowed) {
   allowed_.set(id, is_allowed);
-  std::erase_if(first_arguments_, [id](const FirstArgument& one) { return one.command == id; });
+  first_arguments_.erase(id);
 }
 
 /// A rule for a container command applies to all its subcommands.
@@ -83,17 +84,24 @@ void CommandRules::set_category(std::uint32_t category, bool is_allowed) {
   }
 }
 
-const CommandRules::ModuleCommand* CommandRules::find_module_command(
-    std::string_view name) const noexcept {
-  const auto found = std::ranges::find_if(
-      module_commands_, [name](const ModuleCommand& one) { return is_word(name, one.name); });
-  return found == module_commands_.end() ? nullptr : &*found;
+const bool* CommandRules::find_module_command(std::string_view name) const noexcept {
+  // A lookup by the name's lower case would allocate.
+  const bool* is_allowed = nullptr;
+  module_commands_.any_of([name, &is_allowed](const auto& one) {
+    is_allowed = is_word(name, one.text) ? &one.value : nullptr;
+    return is_allowed != nullptr;
+  });
+  return is_allowed;
 }
 
 void CommandRules::set_module_command(std::string_view name, bool is_allowed) {
-  std::erase_if(module_commands_,
-                [name](const ModuleCommand& one) { return is_word(name, one.name); });
-  module_commands_.push_back({.name = base::lower_case(name), .is_allowed = is_allowed});
+  const std::string lower = base::lower_case(name);
+  if (const bool* const was_allowed = module_commands_.find(lower)) {
+    forbidden_module_commands_ -= *was_allowed ? 0U : 1U;
+    module_commands_.erase(lower);
+  }
+  module_commands_.add(lower, is_allowed);
+  forbidden_module_commands_ += is_allowed ? 0U : 1U;
 }
 
 RuleError CommandRules::set_category_named(std::string_view name, bool is_allowed) {
@@ -143,11 +151,8 @@ RuleError CommandRules::allow_with_argument(std::string_view name, std::size_t b
   if (command->is_container()) {
     return allow_or_forbid(name, true);
   }
-  const auto is_same = [&](const FirstArgument& one) {
-    return one.command == command->id && redis::equal_letters(one.text, argument);
-  };
-  if (!allowed_[command->id] && std::ranges::none_of(first_arguments_, is_same)) {
-    first_arguments_.push_back({.command = command->id, .text = std::string(argument)});
+  if (!allowed_[command->id]) {
+    first_arguments_[command->id].add(base::lower_case(argument), std::string(argument));
   }
   return RuleError::None;
 }
@@ -180,15 +185,14 @@ bool CommandRules::has(const Command& command, Args args) const noexcept {
   if (allowed_[command.id]) {
     return true;
   }
-  return args.size() > 1 &&
-         std::ranges::any_of(first_arguments_, [&command, args](const FirstArgument& one) {
-           return one.command == command.id && redis::equal_letters(one.text, args[1]);
-         });
+  const auto arguments = first_arguments_.find(command.id);
+  return args.size() > 1 && arguments != first_arguments_.end() &&
+         arguments->second.any_of([args](const auto& one) { return is_word(args[1], one.text); });
 }
 
 bool CommandRules::has_later(const Command& command, Args args) const noexcept {
-  if (const ModuleCommand* const named = args.empty() ? nullptr : find_module_command(args[0])) {
-    return named->is_allowed;
+  if (const bool* const is_allowed = args.empty() ? nullptr : find_module_command(args[0])) {
+    return *is_allowed;
   }
   if ((command.categories & later_forbidden_) != 0) {
     return false;
@@ -203,8 +207,8 @@ bool CommandRules::has_later(const Command& command, Args args) const noexcept {
 }
 
 bool CommandRules::names_module_command(std::string_view name) const noexcept {
-  const ModuleCommand* const named = find_module_command(name);
-  return named != nullptr && named->is_allowed;
+  const bool* const is_allowed = find_module_command(name);
+  return is_allowed != nullptr && *is_allowed;
 }
 
 /// Returns the category that best summarises the exceptions from +@all or -@all: the one with the
@@ -241,14 +245,14 @@ void CommandRules::append_differences(CommandRules said, std::string& text) cons
       text.append(is_allowed ? " +" : " -").append(command.name);
       said.set(command, is_allowed);
     }
-    for (const FirstArgument& one : first_arguments_) {
-      if (one.command == command.id) {
-        text.append(" +").append(command.name).append("|").append(one.text);
+    if (const auto found = first_arguments_.find(command.id); found != first_arguments_.end()) {
+      for (const auto* const one : found->second.entries()) {
+        text.append(" +").append(command.name).append("|").append(one->value);
       }
     }
   }
-  for (const ModuleCommand& one : module_commands_) {
-    text.append(one.is_allowed ? " +" : " -").append(one.name);
+  for (const auto* const one : module_commands_.entries()) {
+    text.append(one->value ? " +" : " -").append(one->text);
   }
 }
 

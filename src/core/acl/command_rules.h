@@ -13,12 +13,13 @@
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "core/acl/rule_error.h"
+#include "core/acl/rule_list.h"
 #include "core/protocol/redis_commands/command.h"
 
 namespace kvferry::acl {
@@ -52,18 +53,6 @@ class CommandRules {
   friend bool operator==(const CommandRules&, const CommandRules&) = default;
 
  private:
-  /// Allows an otherwise denied command when it has this first argument.
-  struct FirstArgument {
-    redis::CommandId command;
-    std::string text;
-    friend bool operator==(const FirstArgument&, const FirstArgument&) = default;
-  };
-  struct ModuleCommand {
-    std::string name;  // Lower case.
-    bool is_allowed;
-    friend bool operator==(const ModuleCommand&, const ModuleCommand&) = default;
-  };
-
   RuleError allow_or_forbid(std::string_view name, bool is_allowed);
   RuleError allow_with_argument(std::string_view name, std::size_t bar);
   RuleError set_category_named(std::string_view name, bool is_allowed);
@@ -72,7 +61,8 @@ class CommandRules {
   void set_category(std::uint32_t category, bool is_allowed);
   bool has_later(const redis::Command& command, Args args) const noexcept;
   void set_module_command(std::string_view name, bool is_allowed);
-  const ModuleCommand* find_module_command(std::string_view name) const noexcept;
+  /// Returns whether the rule for `name` allows it, or null if there is no such rule.
+  const bool* find_module_command(std::string_view name) const noexcept;
   void note_all();
   std::uint32_t best_category(std::uint32_t named) const noexcept;
   void append_differences(CommandRules said, std::string& text) const;
@@ -82,8 +72,10 @@ class CommandRules {
   std::uint32_t later_allowed_ = 0;    // Categories in which such commands are allowed.
   std::uint32_t later_forbidden_ = 0;  // Categories in which they are denied.
   bool has_all_ = false;
-  std::vector<FirstArgument> first_arguments_;
-  std::vector<ModuleCommand> module_commands_;
+  // The first arguments with which a denied command is allowed, as written, by their lower case.
+  std::map<redis::CommandId, RuleList<std::string>> first_arguments_;
+  RuleList<bool> module_commands_;  // Whether each is allowed, by its name in lower case.
+  std::size_t forbidden_module_commands_ = 0;
 };
 
 }  // namespace kvferry::acl

@@ -83,17 +83,11 @@ RuleError Selector::add_keys(std::string_view pattern, std::uint8_t rights) {
   if (has_blank(pattern)) {
     return RuleError::Syntax;
   }
-  const auto known = std::ranges::find(keys_, pattern, &KeyPattern::text);
-  if (known != keys_.end()) {
-    rights |= known->rights;
-  }
-  if (pattern == kAll && rights == kUseKeys) {
+  std::uint8_t& granted = keys_.add(pattern);
+  granted |= rights;
+  if (pattern == kAll && granted == kUseKeys) {
     keys_.clear();
     has_all_keys_ = true;
-  } else if (known != keys_.end()) {
-    known->rights = rights;
-  } else {
-    keys_.push_back({.text = std::string(pattern), .rights = rights});
   }
   return RuleError::None;
 }
@@ -126,9 +120,7 @@ RuleError Selector::add_channels(std::string_view pattern) {
   if (has_blank(pattern)) {
     return RuleError::Syntax;
   }
-  if (std::ranges::find(channels_, pattern) == channels_.end()) {
-    channels_.emplace_back(pattern);
-  }
+  channels_.add(pattern);
   return RuleError::None;
 }
 
@@ -181,9 +173,9 @@ std::uint8_t rights_for(std::uint16_t access) noexcept {
 
 std::vector<std::string_view> Selector::key_patterns(std::uint8_t rights) const {
   std::vector<std::string_view> patterns(has_all_keys_ ? 1U : 0U, kAll);
-  for (const KeyPattern& one : keys_) {
-    if ((one.rights & rights) == rights) {
-      patterns.emplace_back(one.text);
+  for (const auto* const one : keys_.entries()) {
+    if ((one->value & rights) == rights) {
+      patterns.emplace_back(one->text);
     }
   }
   return patterns;
@@ -191,28 +183,28 @@ std::vector<std::string_view> Selector::key_patterns(std::uint8_t rights) const 
 
 std::vector<std::string_view> Selector::channel_patterns() const {
   std::vector<std::string_view> patterns(has_all_channels_ ? 1U : 0U, kAll);
-  patterns.insert(patterns.end(), channels_.begin(), channels_.end());
+  for (const auto* const one : channels_.entries()) {
+    patterns.emplace_back(one->text);
+  }
   return patterns;
 }
 
 bool Selector::may_use_key(std::string_view key, std::uint16_t access) const noexcept {
   const std::uint8_t needed = rights_for(access);
-  return std::ranges::any_of(keys_, [key, needed](const KeyPattern& one) {
-    return (one.rights & needed) == needed && resp::matches_glob(one.text, key);
+  return keys_.any_of([key, needed](const auto& one) {
+    return (one.value & needed) == needed && resp::matches_glob(one.text, key);
   });
 }
 
 bool Selector::may_read_all_keys() const noexcept {
-  return has_all_keys_ || std::ranges::any_of(keys_, [](const KeyPattern& one) {
-           return one.text == kAll && (one.rights & kReadKeys) != 0;
-         });
+  const std::uint8_t* const rights = keys_.find(kAll);
+  return has_all_keys_ || (rights != nullptr && (*rights & kReadKeys) != 0);
 }
 
 bool Selector::may_use_channel(std::string_view channel, bool is_pattern) const noexcept {
-  return has_all_channels_ ||
-         std::ranges::any_of(channels_, [channel, is_pattern](const std::string& one) {
-           return is_pattern ? one == channel : resp::matches_glob(one, channel);
-         });
+  return has_all_channels_ || channels_.any_of([channel, is_pattern](const auto& one) {
+    return is_pattern ? one.text == channel : resp::matches_glob(one.text, channel);
+  });
 }
 
 Denial Selector::check_channels(const AccessRequest& ask) const noexcept {
@@ -265,9 +257,9 @@ std::string Selector::keys_text() const {
     return "~*";
   }
   std::string text;
-  for (const KeyPattern& one : keys_) {
+  for (const auto* const one : keys_.entries()) {
     text.append(text.empty() ? "" : " ");
-    text.append(right_mark(one.rights)).append(one.text);
+    text.append(right_mark(one->value)).append(one->text);
   }
   return text;
 }
@@ -277,8 +269,8 @@ std::string Selector::channels_text() const {
     return "&*";
   }
   std::string text;
-  for (const std::string& one : channels_) {
-    text.append(text.empty() ? "&" : " &").append(one);
+  for (const auto* const one : channels_.entries()) {
+    text.append(text.empty() ? "&" : " &").append(one->text);
   }
   return text;
 }

@@ -20,6 +20,7 @@
 #include "core/acl/database_rules.h"
 #include "core/acl/denial.h"
 #include "core/acl/rule_error.h"
+#include "core/acl/rule_list.h"
 #include "core/protocol/redis_commands/command.h"
 #include "core/protocol/redis_commands/key_places.h"
 
@@ -77,12 +78,6 @@ class Selector {
   friend bool operator==(const Selector&, const Selector&) = default;
 
  private:
-  struct KeyPattern {
-    std::string text;
-    std::uint8_t rights;
-    friend bool operator==(const KeyPattern&, const KeyPattern&) = default;
-  };
-
   RuleError add_keys(std::string_view pattern, std::uint8_t rights);
   RuleError add_keys_by_right(std::string_view rule);
   RuleError add_channels(std::string_view pattern);
@@ -91,8 +86,8 @@ class Selector {
 
   CommandRules commands_;
   DatabaseRules databases_;
-  std::vector<KeyPattern> keys_;
-  std::vector<std::string> channels_;
+  RuleList<std::uint8_t> keys_;  // The rights for each pattern.
+  RuleList<> channels_;
   bool has_all_keys_ = false;  // For reads and writes. keys_ is then empty.
   bool has_all_channels_ = false;
 };

@@ -70,17 +70,10 @@ RuleError User::change_password(char sign, std::string_view text) {
   if (!hash) {
     return RuleError::BadHash;
   }
-  const auto known = std::ranges::find(passwords_, *hash);
   if (sign == '<' || sign == '!') {
-    if (known == passwords_.end()) {
-      return RuleError::NoSuchPassword;
-    }
-    passwords_.erase(known);
-    return RuleError::None;
+    return passwords_.erase(hash->text()) ? RuleError::None : RuleError::NoSuchPassword;
   }
-  if (known == passwords_.end()) {
-    passwords_.push_back(*hash);
-  }
+  passwords_.add(hash->text(), *hash);
   needs_no_password_ = false;
   return RuleError::None;
 }
@@ -180,9 +173,10 @@ RuleError User::apply(std::string_view rule) {
 
 bool User::accepts(const PasswordHash& password) const noexcept {
   bool is_one = false;
-  for (const PasswordHash& known : passwords_) {
-    is_one = known == password || is_one;
-  }
+  passwords_.any_of([&](const auto& known) {
+    is_one = known.value == password || is_one;
+    return false;  // The time must not show which password has matched.
+  });
   return is_on_ && (is_one || needs_no_password_);
 }
 
@@ -271,8 +265,8 @@ std::string User::rules_text() const {
   for (const std::string_view name : flag_names()) {
     text.append(name).append(" ");
   }
-  for (const PasswordHash& hash : passwords_) {
-    text.append("#").append(hash.text()).append(" ");
+  for (const auto* const hash : passwords_.entries()) {
+    text.append("#").append(hash->text).append(" ");
   }
   selectors_.front().append_to(text);
   for (const Selector& selector : std::span(selectors_).subspan(1)) {

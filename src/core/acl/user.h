@@ -25,6 +25,7 @@
 #include "core/acl/denial.h"
 #include "core/acl/password.h"
 #include "core/acl/rule_error.h"
+#include "core/acl/rule_list.h"
 #include "core/acl/selector.h"
 #include "core/acl/user_meter.h"
 
@@ -83,9 +84,9 @@ class User {
   /// Returns rules that apply() accepts, such as "on #... ~a* resetchannels -@all +get".
   std::string rules_text() const;
   // These return the fields of ACL GETUSER.
-  /// The flag names are constants. The two spans are valid until the user changes or is destroyed.
+  /// The flag names are constants. The other two are valid until the user changes or is destroyed.
   std::vector<std::string_view> flag_names() const;
-  std::span<const PasswordHash> passwords() const noexcept { return passwords_; }
+  const RuleList<PasswordHash>& passwords() const noexcept { return passwords_; }
   /// The root selector comes first.
   std::span<const Selector> selectors() const noexcept { return selectors_; }
   /// Returns a text such as " role=read rps=5", which is empty if there are no additions.
@@ -113,7 +114,7 @@ class User {
   std::string name_;
   std::shared_ptr<UserMeter> meter_;
   std::vector<Selector> selectors_;
-  std::vector<PasswordHash> passwords_;
+  RuleList<PasswordHash> passwords_;  // By the digits of each hash.
   Additions additions_;
   Sanitizing sanitizing_ = Sanitizing::Unsaid;
   bool is_on_ = false;

@@ -32,8 +32,8 @@ UserList::UserList() {
   has_own_default_ = false;
 }
 
-void UserList::read_line(std::string_view text, std::uint32_t line,
-                         std::vector<ListProblem>& problems) {
+void UserListReader::read_line(std::string_view text, std::uint32_t line,
+                               std::vector<ListProblem>& problems) {
   const std::vector<std::string_view> words = base::split_words(base::trim(text));
   if (words.empty() || words[0].starts_with('#')) {
     return;
@@ -51,7 +51,7 @@ void UserList::read_line(std::string_view text, std::uint32_t line,
     return;
   }
   name = words[1];
-  if (name == kDefaultName ? has_own_default_ : find(name) != nullptr) {
+  if (users_.contains(name)) {
     fail(ListProblem::Kind::Twice, name, RuleError::None);
     return;
   }
@@ -67,17 +67,26 @@ void UserList::read_line(std::string_view text, std::uint32_t line,
       return;
     }
   }
-  put(std::make_shared<const User>(std::move(user)));
+  users_.emplace(name, std::make_shared<const User>(std::move(user)));
+}
+
+UserList UserListReader::list() const {
+  // In the order of their names, each user moves at most the default user aside.
+  UserList list;
+  for (const auto& [name, user] : users_) {
+    list.put(user);
+  }
+  return list;
 }
 
 UserList UserList::read(std::string_view text, std::vector<ListProblem>& problems) {
-  UserList list;
+  UserListReader reader;
   for (std::uint32_t line = 1; !text.empty(); ++line) {
     const std::string_view one = text.substr(0, text.find('\n'));
-    list.read_line(one, line, problems);
+    reader.read_line(one, line, problems);
     text.remove_prefix(std::min(one.size() + 1, text.size()));
   }
-  return list;
+  return reader.list();
 }
 
 UserPtr UserList::find(std::string_view name) const noexcept {

@@ -11,6 +11,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,11 +46,7 @@ class UserList {
   /// Creates a list with only the unconfigured default user.
   UserList();
 
-  /// Parses one "user NAME RULE...", and adds at most one problem, with the number `line`. Blank
-  /// lines and lines that start with # are skipped.
-  void read_line(std::string_view text, std::uint32_t line, std::vector<ListProblem>& problems);
-  /// Parses a whole file. It continues after an invalid line, so that it reports all problems.
-  /// Both functions append to `problems`.
+  /// Parses a whole file. It continues after an invalid line, so that it appends all problems.
   static UserList read(std::string_view text, std::vector<ListProblem>& problems);
 
   /// Returns null if there is no such user. Names are case-sensitive.
@@ -71,6 +69,18 @@ class UserList {
   std::vector<UserPtr> users_;  // Sorted by name.
   UserPtr default_;             // Also in users_.
   bool has_own_default_ = false;
+};
+
+/// Makes a UserList from lines, which may name the users in any order.
+class UserListReader {
+ public:
+  /// Parses one "user NAME RULE...", and appends at most one problem, with the number `line`. Blank
+  /// lines and lines that start with # are skipped.
+  void read_line(std::string_view text, std::uint32_t line, std::vector<ListProblem>& problems);
+  UserList list() const;
+
+ private:
+  std::map<std::string, UserPtr, std::less<>> users_;
 };
 
 /// Returns the user's line of an ACL file, without a line end.
