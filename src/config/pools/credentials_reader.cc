@@ -9,7 +9,7 @@
 #include "config/field.h"
 #include "config/pools/pool_reader.h"
 #include "config/reader.h"
-#include "proxy/placement/server_match.h"
+#include "proxy/placement/server_matcher.h"
 
 namespace kvferry::config {
 namespace {
@@ -102,22 +102,32 @@ bool may_match_discovered(const std::string& match, const backend::TopologyOptio
           std::ranges::count(topology.masters, match, &backend::ServerGroup::name) != 0);
 }
 
-/// Removes the servers that `entry` selects from `unmatched`.
-void check_credentials_match(const Node& node, const CredentialsConfig& entry,
-                             const backend::PoolOptions& options,
-                             std::vector<ServerOptions>& unmatched, Reader& reader) {
+/// An entry of the list, and the listed servers whose first match it is.
+struct CredentialsUse {
+  const Node* node = nullptr;
+  bool has_server = false;
   bool has_unix = false;
-  const std::size_t count = std::erase_if(unmatched, [&](const ServerOptions& server) {
-    const bool is_match = placement::matches_server(entry.match, server);
-    has_unix = has_unix || (is_match && server.is_unix);
-    return is_match;
-  });
-  if (count == 0 && !may_match_discovered(entry.match, options.topology)) {
+};
+
+void note_matches(const std::vector<ServerOptions>& servers,
+                  const placement::ServerMatcher& matcher, std::vector<CredentialsUse>& uses) {
+  for (const ServerOptions& server : servers) {
+    if (const auto first = matcher.find(server)) {
+      uses[*first].has_server = true;
+      uses[*first].has_unix = uses[*first].has_unix || server.is_unix;
+    }
+  }
+}
+
+void check_credentials_match(const CredentialsUse& use, const CredentialsConfig& entry,
+                             const backend::PoolOptions& options, Reader& reader) {
+  const Node& node = *use.node;
+  if (!use.has_server && !may_match_discovered(entry.match, options.topology)) {
     reader.note(Severity::Warning, node, kIdleCode, "match",
                 "this entry has no effect, because it is the first match of no server",
                 "write the name or the address that the pool lists; host names are not resolved");
   }
-  if (has_unix && entry.tls && entry.tls->verify == net::TlsVerify::Full &&
+  if (use.has_unix && entry.tls && entry.tls->verify == net::TlsVerify::Full &&
       entry.tls->sni.empty()) {
     reader.fail(node, "E-missing", "sni",
                 "'sni' is missing in 'tls': servers on Unix sockets have no name to verify",
@@ -142,22 +152,28 @@ void read_server_credentials(PoolDraft& pool, Reader& reader) {
     return;
   }
   PoolConfig& config = pool.config;
-  std::vector<ServerOptions> unmatched = config.options.servers;
-  for (const backend::ServerGroup& group : config.options.topology.groups) {
-    unmatched.insert(unmatched.end(), group.servers.begin(), group.servers.end());
-  }
+  placement::ServerMatcher matcher;
+  std::vector<CredentialsUse> uses;
   for (const Node* const item : list->value->items) {
     CredentialsConfig entry;
     if (!read_credentials_entry(*item, config, reader, entry)) {
       continue;
     }
-    if (std::ranges::count(config.credentials, entry.match, &CredentialsConfig::match) != 0) {
+    if (matcher.contains(entry.match)) {
       reader.fail(*item, "E-dup", "match", "an earlier entry has the same 'match'",
                   "merge the two entries");
       continue;
     }
-    check_credentials_match(*item, entry, config.options, unmatched, reader);
+    matcher.add(entry.match);
+    uses.push_back({.node = item});
     config.credentials.push_back(std::move(entry));
+  }
+  note_matches(config.options.servers, matcher, uses);
+  for (const backend::ServerGroup& group : config.options.topology.groups) {
+    note_matches(group.servers, matcher, uses);
+  }
+  for (std::size_t i = 0; i < uses.size(); ++i) {
+    check_credentials_match(uses[i], config.credentials[i], config.options, reader);
   }
 }
 

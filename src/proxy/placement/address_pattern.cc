@@ -80,6 +80,14 @@ std::optional<AddressPattern::IpBytes> AddressPattern::ip_of(std::string_view ho
   return host.find_first_of(":.") == std::string_view::npos ? std::nullopt : std::optional(bytes);
 }
 
+void AddressPattern::set_network(const IpBytes& address, unsigned prefix_bits) {
+  prefix_bits_ = prefix_bits;
+  for (unsigned at = 0; at < address.size(); ++at) {
+    const unsigned kept = std::min(8U, prefix_bits - std::min(prefix_bits, 8 * at));
+    network_[at] = static_cast<std::uint8_t>(address[at] & (0xFF00U >> kept));
+  }
+}
+
 base::Result<AddressPattern> AddressPattern::parse(std::string_view text) {
   AddressPattern pattern;
   if (const std::size_t slash = text.find('/'); slash != std::string_view::npos) {
@@ -90,8 +98,7 @@ base::Result<AddressPattern> AddressPattern::parse(std::string_view text) {
     if (!network || !bits) {
       return bad_address(text, "is not a network such as 10.0.0.0/8 or fd00::/8");
     }
-    pattern.network_ = *network;
-    pattern.prefix_bits_ = kIpv6Bits - bits_max + *bits;
+    pattern.set_network(*network, kIpv6Bits - bits_max + *bits);
     return pattern;
   }
   auto address = parse_host_and_port(text);
@@ -100,10 +107,9 @@ base::Result<AddressPattern> AddressPattern::parse(std::string_view text) {
   }
   pattern.port_ = address->port;
   if (const auto ip = ip_of(address->host)) {
-    pattern.network_ = *ip;
-    pattern.prefix_bits_ = kIpv6Bits;
+    pattern.set_network(*ip, kIpv6Bits);
   } else {
-    pattern.name_ = std::move(address->host);
+    pattern.name_ = base::lower_case(address->host);
   }
   return pattern;
 }
@@ -125,6 +131,26 @@ bool AddressPattern::matches(std::string_view host, std::uint16_t port) const {
     }
   }
   return true;
+}
+
+std::vector<AddressPattern> AddressPattern::all_matching(std::string_view host, std::uint16_t port,
+                                                         const std::set<unsigned>& prefix_bits) {
+  std::vector<AddressPattern> patterns;
+  const auto ip = ip_of(host);
+  for (const std::uint16_t named_port : {port, std::uint16_t{0}}) {
+    AddressPattern pattern;
+    pattern.port_ = named_port;
+    if (ip) {
+      for (const unsigned bits : prefix_bits) {
+        pattern.set_network(*ip, bits);
+        patterns.push_back(pattern);
+      }
+    } else if (!host.empty()) {
+      pattern.name_ = base::lower_case(host);
+      patterns.push_back(pattern);
+    }
+  }
+  return patterns;
 }
 
 }  // namespace kvferry::placement

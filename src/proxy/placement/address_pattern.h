@@ -4,10 +4,13 @@
 #pragma once
 
 #include <array>
+#include <compare>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/result.h"
 
@@ -33,13 +36,23 @@ class AddressPattern {
   /// IP addresses.
   bool matches(std::string_view host, std::uint16_t port) const;
 
+  /// Returns the length of a network's prefix in IPv6 form: 128 for an address, and 0 for a name.
+  unsigned prefix_bits() const noexcept { return prefix_bits_; }
+  /// Returns every pattern that matches `host` and `port`, and has one of these `prefix_bits`.
+  static std::vector<AddressPattern> all_matching(std::string_view host, std::uint16_t port,
+                                                  const std::set<unsigned>& prefix_bits);
+
+  /// Two spellings of one name or network are equal.
+  friend std::strong_ordering operator<=>(const AddressPattern&, const AddressPattern&) = default;
+
  private:
   using IpBytes = std::array<std::uint8_t, 16>;  // IPv4 addresses are mapped into IPv6.
 
   static std::optional<IpBytes> ip_of(std::string_view host);
+  void set_network(const IpBytes& address, unsigned prefix_bits);
 
-  std::string name_;  // Empty for an address or a network.
-  IpBytes network_{};
+  std::string name_;   // In lower case. It is empty for an address or a network.
+  IpBytes network_{};  // The bits after the prefix are 0.
   unsigned prefix_bits_ = 0;
   std::uint16_t port_ = 0;  // 0 matches every port.
 };

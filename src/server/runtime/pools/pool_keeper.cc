@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
-#include "proxy/backend/server_credentials.h"
 #include "proxy/placement/placement.h"
+#include "proxy/placement/server_matcher.h"
 #include "proxy/topology/dns_servers.h"
 #include "server/runtime/pools/layout_text.h"
 
@@ -138,6 +138,19 @@ std::string_view hint_for_error(const backend::TopologyOptions& topology, std::s
   return {};
 }
 
+/// Does what backend::assign_credentials() does, for many servers.
+std::vector<placement::ServerOptions> with_credentials(
+    std::vector<placement::ServerOptions> servers, const backend::PoolOptions& options) {
+  placement::ServerMatcher matcher;
+  for (const backend::ServerCredentials& entry : options.credentials) {
+    matcher.add(entry.match);
+  }
+  for (placement::ServerOptions& server : servers) {
+    server.credentials = matcher.find(server);
+  }
+  return servers;
+}
+
 }  // namespace
 
 PoolKeeper::PoolKeeper(Context context, backend::PoolOptions options)
@@ -211,8 +224,7 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
     // A reload has replaced a fixed list with a name. The list serves until DNS has answered.
     wanted = before->snapshot()->options.servers;
   }
-  for (placement::ServerOptions& server : wanted) {
-    backend::assign_credentials(options_, server);
+  for (placement::ServerOptions& server : with_credentials(std::move(wanted), options_)) {
     const ServerKeeper* const old = before == nullptr ? nullptr : before->find_same(server);
     const ServerKeeper* const twin = sibling == nullptr ? nullptr : sibling->find_same(server);
     auto made = ServerKeeper::make({context_, options_, tls_}, std::move(server), old);
@@ -241,8 +253,8 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
 void PoolKeeper::follow_layout(bool is_urgent) {
   Servers before = std::exchange(servers_, {});
   std::vector<ServerKeeper*> added;
-  for (placement::ServerOptions& server : servers_of(*layouts_->layout(), options_)) {
-    backend::assign_credentials(options_, server);
+  for (placement::ServerOptions& server :
+       with_credentials(servers_of(*layouts_->layout(), options_), options_)) {
     const auto found = std::ranges::find_if(
         before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
     if (found != before.end()) {
