@@ -95,7 +95,7 @@ base::Result<LoadedScripts> ConfigState::run(base::SteadyTime /*now*/) {
   if (auto done = call_protected(0, 1, "Failed to execute mcp_config_pools: "); !done) {
     return std::move(done).error();
   }
-  base::Result<ConfigValue> value = read_config_value(lua);
+  base::Result<ConfigValue> value = read_config_value(lua, settings_.vm_limits.vm_bytes_max);
   if (!value) {
     return failure("Failed to execute mcp_config_pools: ", value.error().text());
   }

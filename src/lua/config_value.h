@@ -1,10 +1,12 @@
 // ConfigValue carries the result of mcp_config_pools from the configuration state to the workers'
-// states.
+// states. It has one copy of a table, however many entries refer to that. A worker gets a table of
+// its own for each entry, as in memcached, because route libraries edit these tables in place.
 //
 // Source:  docs/lua.md, "Run a script".
 // Threads: any, since a value is immutable once it is published.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -62,7 +64,8 @@ struct ConfigValue {
   using RedisPool = std::shared_ptr<ScriptRedisPool>;
   using Named = std::shared_ptr<const NamedPool>;
   using Limiter = std::shared_ptr<route::SharedTokenBucket>;
-  using Table = std::vector<ConfigEntry>;
+  using Entries = std::vector<ConfigEntry>;
+  using Table = std::shared_ptr<const Entries>;
 
   std::variant<std::monostate, bool, std::int64_t, double, std::string, Pool, RedisPool, Named,
                Limiter, Table>
@@ -79,8 +82,8 @@ struct ConfigEntry {
 std::vector<ConfigValue::RedisPool> redis_pools_in(const ConfigValue& value);
 
 /// Copies the value at the top of the stack. An error names the path of the entry that cannot be
-/// copied.
-base::Result<ConfigValue> read_config_value(lua_State* lua);
+/// copied, or with which a worker's copy would take more than `bytes_max`.
+base::Result<ConfigValue> read_config_value(lua_State* lua, std::size_t bytes_max);
 
 /// Creates a worker's Lua objects for pools and rate limiters.
 class ConfigObjects {

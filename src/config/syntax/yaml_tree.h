@@ -24,6 +24,8 @@ inline constexpr std::size_t kFileBytesMax = std::size_t{1} << 20;
 inline constexpr std::uint32_t kDepthMax = 64;
 /// The limit on nodes after aliases are expanded. No file without aliases can reach it.
 inline constexpr std::size_t kExpandedNodesMax = std::size_t{1} << 20;
+/// The limit on the bytes of all keys and values after aliases and variables are expanded.
+inline constexpr std::size_t kExpandedBytesMax = std::size_t{16} << 20;
 
 struct Mark {
   std::uint32_t line = 1;
@@ -85,7 +87,8 @@ struct TreeOutcome {
 TreeOutcome parse_tree(const Source& source);
 
 /// Calls parse_tree(), adds what is wrong with the text to `problems`, hides the lines of `source`
-/// that belong to secrets, and expands variables. Every loader reads its files this way.
+/// that belong to secrets, expands variables, and applies kExpandedBytesMax. Every loader reads its
+/// files this way.
 std::optional<Tree> read_document(Source& source, ProblemList& problems);
 
 }  // namespace kvferry::config

@@ -1,10 +1,10 @@
 #include "lua/bindings/placement_bindings.h"
 
 #include <iterator>
-#include <limits>
 #include <memory>
 
 #include "config/choices.h"
+#include "lua/bindings/built_in_distributions.h"
 #include "lua/bindings/redis_objects.h"
 #include "lua/config_state.h"
 #include "proxy/placement/key_hash.h"
@@ -18,13 +18,6 @@ namespace {
 constexpr lua_Integer kFilterBytesMin = 2;
 constexpr lua_Integer kFilterBytesMax = 5;
 constexpr const char* kHashType = "mcp.hash";
-
-int new_jump(lua_State* lua) {
-  return raise(lua, "mcp.dist_jump_hash cannot be called; pass it to mcp.pool as the option dist");
-}
-int new_ring(lua_State* lua) {
-  return raise(lua, "mcp.dist_ring_hash cannot be called; pass it to mcp.pool as the option dist");
-}
 
 /// Redis pools may use these distributions as well as memcached's two. In the Lua table of each,
 /// the field `new` holds its index in kRedisDistributions.
@@ -118,31 +111,6 @@ void read_distribution(lua_State* lua, placement::PlacementOptions& placement,
   lua_pop(lua, 1);
 }
 
-void read_ring(lua_State* lua, placement::PlacementOptions& placement) {
-  if (lua_getfield(lua, 2, "omode") != LUA_TNIL) {
-    const std::string_view mode = check_text(lua, -1);
-    if (mode == "default") {
-      placement.ring_naming = placement::RingNaming::Default;
-    } else if (mode == "ketama") {
-      placement.ring_naming = placement::RingNaming::Ketama;
-    } else if (mode == "twemproxy") {
-      placement.ring_naming = placement::RingNaming::Twemproxy;
-    } else if (mode == "evcache") {
-      placement.ring_naming = placement::RingNaming::Evcache;
-    } else {
-      raise(lua, "ring_hash: bad omode argument");
-    }
-  }
-  if (lua_getfield(lua, 2, "obuckets") != LUA_TNIL) {
-    const lua_Integer points = luaL_checkinteger(lua, -1);
-    if (points < 1 || points > std::numeric_limits<std::int32_t>::max()) {
-      raise(lua, "ring_hash: option argument must be a positive integer");
-    }
-    placement.ring_points = static_cast<std::uint32_t>(points);
-  }
-  lua_pop(lua, 2);
-}
-
 void read_hash(lua_State* lua, placement::PlacementOptions& placement) {
   placement.hash = placement::HashKind::Xxh3;
   lua_getfield(lua, 2, "hash");
@@ -187,7 +155,7 @@ void read_placement(lua_State* lua, placement::PlacementOptions& placement) {
   read_hash(lua, placement);
   read_filter(lua, placement);
   if (placement.distribution == placement::DistributionKind::RingMemcached) {
-    read_ring(lua, placement);
+    read_ring_options(lua, placement.ring_naming, placement.ring_points);
   }
 }
 

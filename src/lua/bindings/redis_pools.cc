@@ -85,10 +85,16 @@ class OptionTree {
     Node& node = nodes_.emplace_back();
     node.is_quoted = true;
     node.text.assign(text);
+    text_bytes_ += text.size();
     return node;
   }
 
   const Node& convert(lua_State* lua, bool is_list, int depth) {
+    // A table or a string is copied for each entry that refers to it, as for an alias in YAML.
+    if (text_bytes_ + nodes_.size() * sizeof(Node) > config::kExpandedBytesMax) {
+      raise_format(lua, "mcp.pool: the options take more than %d MiB; shorten their tables",
+                   static_cast<int>(config::kExpandedBytesMax >> 20U));
+    }
     if (!lua_istable(lua, -1) || depth == kOptionDepthMax) {
       luaL_tolstring(lua, -1, nullptr);
       const Node& node = scalar(text_at(lua, -1));
@@ -132,6 +138,7 @@ class OptionTree {
   static constexpr int kInheritedMax = 16;
 
   std::deque<Node> nodes_;
+  std::size_t text_bytes_ = 0;
 };
 
 /// Copies the settings of `backend` that apply to its whole pool.

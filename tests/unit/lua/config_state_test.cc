@@ -59,12 +59,32 @@ class ConfigStateTest : public testing::Test, private ConfigHost {
 
 TEST_F(ConfigStateTest, CopiesEachKindOfValue) {
   const ConfigValue value = value_of("return { 1, 1.5, true, 'a\\0b', { deep = {} } }");
-  const auto& table = std::get<ConfigValue::Table>(value.value);
+  const auto& table = *std::get<ConfigValue::Table>(value.value);
   ASSERT_EQ(table.size(), 5U);
   EXPECT_EQ(std::get<std::int64_t>(table[0].value.value), 1);
   EXPECT_EQ(std::get<double>(table[1].value.value), 1.5);
   EXPECT_TRUE(std::get<bool>(table[2].value.value));
   EXPECT_EQ(std::get<std::string>(table[3].value.value), std::string("a\0b", 3));
+}
+
+TEST_F(ConfigStateTest, CopiesASharedTableOnce) {
+  const ConfigValue value = value_of("local shared = { 1 } return { shared, shared, { 1 } }");
+  const auto& table = *std::get<ConfigValue::Table>(value.value);
+  const auto at = [&table](std::size_t i) {
+    return std::get<ConfigValue::Table>(table.at(i).value.value);
+  };
+  EXPECT_EQ(at(0), at(1));
+  EXPECT_NE(at(0), at(2));
+}
+
+TEST_F(ConfigStateTest, CountsTheLevelsOfASharedTableAtEachUse) {
+  const auto nested = [this](int levels) {
+    return error_of(
+        "function mcp_config_pools() local shared = { {} } local t = shared for _ = 1, " +
+        std::to_string(levels - 3) + " do t = { t } end return { shared, t } end");
+  };
+  EXPECT_EQ(nested(kConfigDepthMax), "no error");
+  EXPECT_NE(nested(kConfigDepthMax + 1).find("nested deeper"), std::string::npos);
 }
 
 TEST_F(ConfigStateTest, NamesTheEntryThatCannotBeCopied) {

@@ -35,11 +35,11 @@ class PassedGetsTest : public pool::McpRig, private PoolMaker, private ScriptEve
     load.files.push_back(compiled("local native = ...\nfunction mcp_config_routes(pools)\n" +
                                   std::string(kHelpers) + routes + "\nend"));
     load.files.back().is_library = true;
-    ConfigValue::Table table;
+    ConfigValue::Entries table;
     for (const auto& [name, options] : pools_) {
       table.push_back({.key = {std::string(name)}, .value = {ConfigValue::Pool(options)}});
     }
-    load.value = ConfigValue{std::move(table)};
+    load.value = ConfigValue{std::make_shared<const ConfigValue::Entries>(std::move(table))};
     load.limits = limits;
     const auto done = state_.prepare(load);
     ASSERT_TRUE(done.has_value()) << done.error().text();

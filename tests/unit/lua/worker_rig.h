@@ -64,7 +64,7 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
   base::Result<void> prepare(const std::string& code) {
     ScriptLoad load;
     load.files.push_back(compiled(code));
-    ConfigValue::Table table;
+    ConfigValue::Entries table;
     for (const char* name : {"a", "b", "c"}) {
       auto options = std::make_shared<pool::McpPoolOptions>();
       options->prefix = name;
@@ -77,7 +77,7 @@ class WorkerRig final : private PoolMaker, private ScriptEvents {
       table.push_back(
           {.key = {std::string(name)}, .value = {ConfigValue::RedisPool(std::move(pool))}});
     }
-    load.value = ConfigValue{std::move(table)};
+    load.value = ConfigValue{std::make_shared<const ConfigValue::Entries>(std::move(table))};
     load.vm_limits = vm_limits;
     load.user_counters = user_counters;
     return state.prepare(load);
