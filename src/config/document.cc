@@ -75,7 +75,8 @@ number that twemproxy accepts, with a warning.
 
 ## Values
 
-A file is one YAML 1.2 document of at most 1 MiB and 64 levels. Anchors and aliases work; tags, merge keys and indentation by tabs do not.
+A file is one YAML 1.2 document of at most 1 MiB and 64 levels. Anchors and aliases work, and may expand it to 1,048,576 values and 16 MiB of text.
+Tags, merge keys and indentation by tabs do not work.
 `yes` is not a boolean, and `1e3` is not a number. Duplicate, empty and unknown settings are errors.
 
 Configuration, password, user, seed and script files may be UTF-8, or UTF-16 with a byte order mark, with LF, CRLF or CR line ends.

@@ -55,6 +55,8 @@ struct LoadState {
   std::vector<TlsUse> tls_uses;
   /// True for a table of a Lua script, in which unknown and unused keys are no error.
   bool is_script = false;
+  /// True for a translation of mcrouter's JSON, whose routes keep mcrouter's rules.
+  bool is_mcrouter = false;
 };
 
 /// Describes a mapping for read_mapping() and its messages.
@@ -75,6 +77,7 @@ class Reader {
   void leave_pool();
   Dialect dialect() const noexcept { return dialect_; }
   bool is_script() const noexcept { return state_.is_script; }
+  bool is_mcrouter() const noexcept { return state_.is_mcrouter; }
   const Source& source() const noexcept { return source_; }
   std::size_t error_count() const noexcept { return state_.problems.error_count(); }
   bool is_full() const noexcept { return state_.problems.is_full(); }

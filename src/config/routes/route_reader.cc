@@ -77,6 +77,10 @@ void settle(RouteDraft& draft, Reader& reader) {
     draft.spec.children = {*std::move(draft.child_a), *std::move(draft.child_b)};
   }
   put_zone_first(draft, reader);
+  if (reader.is_mcrouter() && draft.spec.fill.miss_refresh != 0) {
+    // Only mcrouter caches misses without a limit, so `miss_ttl` has no value for that.
+    draft.spec.fill.miss_ttl = draft.spec.fill.miss_ttl.value_or(0);
+  }
   const bool has_counter =
       draft.spec.kind == RouteKind::Failover || draft.spec.kind == RouteKind::ZoneFailover ||
       draft.spec.kind == RouteKind::RateLimit || draft.spec.kind == RouteKind::NearCache ||
@@ -329,7 +333,8 @@ std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draf
   return spec;
 }
 
-void read_entry(const Node& node, Reader& reader, TakenNames& taken,
+/// Takes the entry's routes and pool names from `nodes_left`, which must be kRouteNodesMax.
+void read_entry(const Node& node, Reader& reader, TakenNames& taken, std::size_t& nodes_left,
                 std::vector<RouteConfig>& out) {
   if (!node.is_mapping()) {
     reader.fail(node, "E-type", "routes",
@@ -372,7 +377,6 @@ void read_entry(const Node& node, Reader& reader, TakenNames& taken,
     }
   }
   std::string label = entry.config.name;
-  std::size_t nodes_left = kRouteNodesMax;
   RouteDraft draft{.is_redis = is_redis, .label = &label, .nodes_left = &nodes_left};
   auto spec = read_map(entry, draft, reader);
   if (!spec || reader.error_count() != errors_before) {
@@ -420,11 +424,23 @@ void read_routes(const Node& list, Reader& reader, TakenNames& taken,
   if (!reader.check_count(list, "routes", kRouteEntriesMax)) {
     return;
   }
+  std::size_t nodes = 0;
   for (const Node* item : list.items) {
     if (reader.is_full()) {
       return;
     }
-    read_entry(*item, reader, taken, out);
+    std::size_t nodes_left = kRouteNodesMax;
+    read_entry(*item, reader, taken, nodes_left, out);
+    nodes += kRouteNodesMax - nodes_left;
+    if (nodes > kAllRouteNodesMax) {
+      reader.leave_routes_unread();
+      reader.fail(*item, "E-range", "routes",
+                  fmt::format("all entries of 'routes' together may have up to {} routes and names "
+                              "of pools",
+                              kAllRouteNodesMax),
+                  "give one entry several addresses in 'listen', instead of repeating its routes");
+      return;
+    }
   }
 }
 

@@ -29,6 +29,8 @@ inline constexpr std::size_t kRouteEntriesMax = 64;
 inline constexpr std::size_t kRouteChildrenMax = 1024;
 /// The maximum number of routes and pool names in one entry of `routes`.
 inline constexpr std::size_t kRouteNodesMax = 50000;
+/// The same for all entries together, which a few aliases could otherwise multiply.
+inline constexpr std::size_t kAllRouteNodesMax = 2 * kRouteNodesMax;
 inline constexpr std::size_t kRoutePrefixBytesMax = 250;  // The longest key.
 
 /// One entry of `routes` while its keys are being read.

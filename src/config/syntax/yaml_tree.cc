@@ -112,6 +112,48 @@ void warn_of_lookalikes(const Source& source, ProblemList& problems) {
   }
 }
 
+/// Takes the texts in `node` from `bytes_left`, once for each alias. Returns the first scalar that
+/// does not fit, or null. kExpandedNodesMax bounds the time, and kDepthMax the stack.
+const Node* find_excess_text(const Node& node, std::size_t& bytes_left) {
+  if (node.text.size() > bytes_left) {
+    return &node;
+  }
+  bytes_left -= node.text.size();
+  for (const Node* const item : node.items) {
+    if (const Node* const excess = find_excess_text(*item, bytes_left)) {
+      return excess;
+    }
+  }
+  for (const Node::Entry& entry : node.entries) {
+    for (const Node* const part : {entry.key, entry.value}) {
+      if (const Node* const excess = find_excess_text(*part, bytes_left)) {
+        return excess;
+      }
+    }
+  }
+  return nullptr;
+}
+
+/// Readers copy a text wherever an alias names it. Returns false after adding an error.
+bool check_expanded_bytes(const Tree& tree, const Source& source, ProblemList& problems) {
+  std::size_t bytes_left = kExpandedBytesMax;
+  const Node* const excess =
+      tree.root() == nullptr ? nullptr : find_excess_text(*tree.root(), bytes_left);
+  if (excess == nullptr) {
+    return true;
+  }
+  Problem problem;
+  problem.code = "E-yaml";
+  problem.where = {source.name(), excess->start.line, excess->start.column};
+  problem.width = excess->width();
+  problem.message = fmt::format("cannot read YAML: aliases expand to more than {} MiB of text",
+                                kExpandedBytesMax >> 20U);
+  problem.hint = "use fewer aliases of long values";
+  problem.source_line = source.line(excess->start.line);
+  problems.add(std::move(problem));
+  return false;
+}
+
 }  // namespace
 
 std::string_view Node::kind_text() const noexcept {
@@ -392,7 +434,8 @@ std::optional<Tree> read_document(Source& source, ProblemList& problems) {
   if (outcome.problem) {
     problems.add(*std::move(outcome.problem));
   }
-  if (outcome.tree && !expand_environment(*outcome.tree, source, problems)) {
+  if (outcome.tree && (!expand_environment(*outcome.tree, source, problems) ||
+                       !check_expanded_bytes(*outcome.tree, source, problems))) {
     return std::nullopt;
   }
   return std::move(outcome.tree);
