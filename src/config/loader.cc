@@ -58,6 +58,11 @@ class Loading {
     read_root(root, source, reader);
   }
 
+  void read_mcrouter(const Node& root, const Source& source) {
+    state_.is_mcrouter = true;
+    read(&root, source);
+  }
+
   void fail_file(const std::string& path, std::string message) {
     state_.problems.add({.code = "E-file", .where = {path}, .message = std::move(message)});
   }
@@ -463,7 +468,7 @@ Loaded load(const std::vector<std::string>& paths) {
 
 Loaded load_tree(const Node& root, const Source& source) {
   Loading loading;
-  loading.read(&root, source);
+  loading.read_mcrouter(root, source);
   return finish_with_files(loading);
 }
 

@@ -109,25 +109,36 @@ const Node* lower_warm_up(Handles& handles, Fields& route) {
        {"invalidate", out.text(at, "false")}});
 }
 
+/// Returns the seconds in the member `name`, or null for mcrouter's "no limit", which YAML lacks.
+const Node* lower_copy_lifetime(Translation& out, Fields& route, std::string_view name,
+                                std::string_view yaml_key) {
+  const std::int64_t seconds = route.integer(name, 0, base::kRelativeSecondsMax).value_or(0);
+  if (seconds != 0) {
+    return out.number(route.node(), seconds);
+  }
+  const Node* const given = route.find(name);
+  out.warn(given != nullptr ? *given : route.node(),
+           fmt::format("without a positive '{}', 'l1' can hide a change in 'l2' for ever; a YAML "
+                       "file needs these seconds as '{}' of 'levels'",
+                       name, yaml_key));
+  return nullptr;
+}
+
 const Node* lower_two_levels(Handles& handles, Fields& route) {
   Translation& out = handles.out();
   const Node& at = route.node();
   route.require("upgradingL1Exptime");
-  Members arguments{
-      {"l1", handles.child(route, "l1")},
-      {"l2", handles.child(route, "l2")},
-      {"ttl",
-       out.number(at,
-                  route.integer("upgradingL1Exptime", 0, base::kRelativeSecondsMax).value_or(0))},
-      {"invalidate", out.text(at, "false")}};
+  Members arguments{{"l1", handles.child(route, "l1")},
+                    {"l2", handles.child(route, "l2")},
+                    {"ttl", lower_copy_lifetime(out, route, "upgradingL1Exptime", "ttl")},
+                    {"invalidate", out.text(at, "false")}};
   // mcrouter caches misses only if it has a period.
   if (const std::int64_t period =
           route.integer("ncacheUpdatePeriod", 0, config::kInt32Max).value_or(0);
       period != 0) {
     arguments.emplace_back("miss_refresh", out.number(at, period));
-    arguments.emplace_back(
-        "miss_ttl",
-        out.number(at, route.integer("ncacheExptime", 0, base::kRelativeSecondsMax).value_or(0)));
+    arguments.emplace_back("miss_ttl",
+                           lower_copy_lifetime(out, route, "ncacheExptime", "miss_ttl"));
   }
   return out.route(at, "levels", arguments);
 }

@@ -81,6 +81,10 @@ inline constexpr Key<RouteDraft> kStatsName = {
     {.name = "stats_name", .type = ValueType::Text, .doc = "Counter name."},
     kField<RouteDraft, &route::RouteSpec::counter>};
 
+inline constexpr std::string_view kLevelsTtlHint =
+    "write the seconds for which 'l1' may serve a value that another proxy has replaced, such as "
+    "ttl: 30";
+
 inline constexpr std::string_view kNeedsChild[] = {"child"};
 inline constexpr std::string_view kNeedsChildren[] = {"children"};
 

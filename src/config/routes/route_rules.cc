@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "config/advice/idle_keys.h"
+#include "config/routes/route_arguments.h"
 #include "core/base/number_text.h"
 #include "proxy/route/keys/child_placement.h"
 #include "proxy/route/keys/routing_prefix.h"
@@ -11,6 +12,33 @@
 
 namespace kvferry::config {
 namespace {
+
+constexpr std::string_view kKeepFlagsHint = "add 'flags: prefix' to the bridge";
+
+/// Returns whether `test` is true for any bridge that is the first on a path from `spec`.
+template <typename Test>
+bool any_first_bridge(const route::RouteSpec& spec, const Test& test) {
+  if (spec.kind == route::RouteKind::Bridge) {
+    return test(spec);
+  }
+  return std::ranges::any_of(spec.children, [&test](const route::RouteSpec& child) {
+    return any_first_bridge(child, test);
+  });
+}
+
+bool has_bridge(const route::RouteSpec& spec) {
+  return any_first_bridge(spec, [](const route::RouteSpec& /*bridge*/) { return true; });
+}
+
+bool drops_flags(const route::RouteSpec& spec) {
+  return any_first_bridge(spec, [](const route::RouteSpec& bridge) { return !bridge.keeps_flags; });
+}
+
+bool has_bridge_below_bridge(const route::RouteSpec& spec) {
+  return any_first_bridge(spec, [](const route::RouteSpec& bridge) {
+    return std::ranges::any_of(bridge.children, has_bridge);
+  });
+}
 
 class RouteRules {
  public:
@@ -54,6 +82,25 @@ class RouteRules {
             "needs 'mode: max' in entries with protocol: redis");
     require(!is_limit || ttl > 0 || (ttl < 0 && !draft_.is_redis), "ttl",
             "must be at least 1 with 'mode: max'");
+    require(!draft_.is_redis || !has_bridge(spec_), "child",
+            "leads to a bridge, and memcached has no command that only shortens a TTL",
+            "put the ttl route below the bridge");
+  }
+
+  void check_chunks() {
+    require(!drops_flags(spec_), "child",
+            "leads to a bridge that cannot store the flag which marks a value in chunks",
+            kKeepFlagsHint);
+  }
+
+  void check_levels() {
+    check_fill("l1", "l2");
+    if (!reader_.is_mcrouter()) {
+      require(spec_.fill.ttl_max != 0, "ttl", "is missing in 'levels'", kLevelsTtlHint);
+    }
+    require(!spec_.fill.miss_ttl || spec_.children.empty() || !drops_flags(spec_.children.front()),
+            "miss_ttl", "marks a miss with a flag, which the bridge in 'l1' cannot store",
+            kKeepFlagsHint);
   }
 
   void check_rename() {
@@ -77,7 +124,7 @@ class RouteRules {
             "must be one of the routing prefixes in 'children'");
   }
 
-  void check_fill(std::string_view second_child) {
+  void check_fill(std::string_view first_child, std::string_view second_child) {
     require(route::tier_depth(spec_) <= route::kTierDepthMax, second_child,
             fmt::format("is part of more than {} nested warmup and levels routes",
                         route::kTierDepthMax));
@@ -87,6 +134,11 @@ class RouteRules {
                 spec_.children[0] != spec_.children[1],
             second_child,
             "must differ from the other child, because the route has no effect otherwise");
+    for (std::size_t i = 0; i < spec_.children.size() && !draft_.is_redis; ++i) {
+      require(!has_bridge_below_bridge(spec_.children[i]), i == 0 ? first_child : second_child,
+              "leads through two bridges, which cannot report the TTL of an item",
+              "name the memcached pool without bridges");
+    }
     const auto is_pool = [](const route::RouteSpec& child) {
       return child.kind == route::RouteKind::Pool;
     };
@@ -103,11 +155,12 @@ class RouteRules {
         "weights", "must have one number for each child");
   }
 
-  void require(bool is_met, std::string_view key, std::string_view predicate) {
+  void require(bool is_met, std::string_view key, std::string_view predicate,
+               std::string_view hint = {}) {
     if (!is_met) {
       const Node::Entry* const entry = draft_.node->find(key);
       reader_.fail(entry != nullptr ? *entry->key : *draft_.node, "E-range", key,
-                   fmt::format("'{}' {}", key, predicate));
+                   fmt::format("'{}' {}", key, predicate), hint);
     }
   }
 
@@ -154,10 +207,13 @@ void check_route_rules(const RouteDraft& draft, Reader& reader) {
       rules.check_regions();
       break;
     case route::RouteKind::WarmUp:
-      rules.check_fill("warm");
+      rules.check_fill("cold", "warm");
       break;
     case route::RouteKind::Levels:
-      rules.check_fill("l2");
+      rules.check_levels();
+      break;
+    case route::RouteKind::Chunks:
+      rules.check_chunks();
       break;
     default:
       break;

@@ -425,10 +425,10 @@ def check_writes(protocol, proxy):
 
 SHARING_ROUTES = {
     "warmup": "warmup: {cold: three, warm: two}",
-    "levels": "levels: {l1: two, l2: three}",
+    "levels": "levels: {l1: two, l2: three, ttl: 600}",
     "migrate": "migrate: {from: two, to: twin, start: %d}" % (time.time() - 60),
     "failover": "warmup: {cold: {failover: {children: [three, spare]}}, warm: {failover: {children: [two, spare]}}}",
-    "standby": "levels: {l1: {failover: {children: [spare, three]}}, l2: three}",
+    "standby": "levels: {l1: {failover: {children: [spare, three]}}, l2: three, ttl: 600}",
     "owner_standby": "warmup: {cold: {failover: {children: [spare, two]}}, warm: two}",
     "rename": "warmup: {cold: {rename: {child: three, from: writer, to: w}}, warm: {rename: {child: two, from: writer, to: w}}}",
 }

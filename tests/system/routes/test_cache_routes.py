@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from support.cache_route_files import LEVELS, TIERS, WARMUP, pools_in
+from support.cache_route_files import LEVELS, TIERS, TTL_LIMITS, WARMUP, pools_in
 from support.kvferry import program
 from support.process import wait_for
 from support.wire import storage, value_reply
@@ -52,16 +52,41 @@ def routed(kvferry, memcached, wire):
     return start
 
 
-@TIERS
-@pytest.mark.parametrize("limit", [0, 500])
-def test_a_copy_keeps_flags_and_ttl(routed, tiers, limit):
-    client, a, b = routed(tiers % (", ttl: %d" % limit))
+@TTL_LIMITS
+def test_a_copy_keeps_flags_and_ttl(routed, route, limit):
+    client, a, b = routed(route)
     year = 365 * 86400
     for key, exptime, left in [("short", 100, 100), ("ever", 0, limit or -1), ("year", int(time.time()) + year, limit or year)]:
         b.set(key, flags=7, ttl=exptime)
         client.ask(b"get none %s\r\n" % key.encode() * 2, (value_reply(key, b"v", 7) + END) * 2)
         a.ask(b"mg %s f\r\n" % key.encode(), b"HD f7\r\n")
         assert a.ttl(key) == pytest.approx(left, abs=20 if left > 0 else 0)
+
+
+@pytest.mark.parametrize("more", ["", ", miss_ttl: 100"])
+def test_levels_report_the_ttl_of_the_item_and_not_of_its_copy(routed, more):
+    client, a, _ = routed(LEVELS % more)
+    client.set("day", ttl=86400)
+    client.set("ever")
+    assert [client.get(key) for key in ("day", "ever") * 2] == [b"v"] * 4
+    assert 0 < a.ttl("day") <= 600 and 0 < a.ttl("ever") <= 600
+    assert client.ttl("day") > 86000 and client.ttl("ever") == -1
+
+
+def test_a_warm_up_from_levels_copies_the_ttl_of_the_item(routed):
+    client, a, b, c = routed("warmup: {cold: a, warm: {levels: {l1: b, l2: c, ttl: 600}}}")
+    b.set("k", ttl=600)
+    c.set("k", ttl=86400)
+    assert [client.get("k") for _ in range(2)] == [b"v"] * 2
+    assert a.ttl("k") > 86000
+
+
+def test_the_middle_one_of_three_levels_answers_for_the_last(routed):
+    client, a, b, c = routed("levels: {l1: a, l2: {levels: {l1: b, l2: c, ttl: 600}}, ttl: 600}")
+    b.set("k", b"copy", ttl=100)
+    c.set("k", b"item")
+    client.ask(b"mg k v O1\r\n" * 2, b"VA 4 O1\r\ncopy\r\n" * 2)
+    assert 0 < a.ttl("k") <= 100 and client.ttl("k") == -1
 
 
 @TIERS
@@ -98,7 +123,7 @@ def test_cas_binary_keys_and_large_values(routed, tiers):
         assert [each.get("big%d" % len(value)) for each in (client, client, a)] == [value] * 3
 
 
-@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "", "levels: {l1: {warmup: {cold: a, warm: c}}, l2: b}"])
+@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "", "levels: {l1: {warmup: {cold: a, warm: c}}, l2: b, ttl: 600}"])
 def test_racing_fills_undo_no_delete_and_lose_no_increment(routed, wire, route):
     client, _, b, *_ = routed(route, workers=4)
     keys = [b"k%d" % number for number in range(300)]
@@ -330,8 +355,11 @@ def check(tmp_path, text):
     ("redis", LEVELS % ", miss_ttl: 5", "'miss_ttl' is for entries with protocol: memcache"),
     ("redis", "hash: {children: [a]}", "'hash' is for entries with protocol: memcache"),
     ("redis", "ttl: {child: a, ttl: 5, mode: set}", "needs 'mode: max'"),
+    *((protocol, "levels: {l1: a, l2: b%s}" % more, "such as ttl: 30") for protocol in ("memcache", "redis")
+      for more in ("", ", ttl: 0", ", invalidate: false")),
+    ("memcache", LEVELS % ", miss_ttl: 0", "such as miss_ttl: 5"),
     ("memcache", "warmup: {cold: a, warm: a}", "must differ"),
-    ("memcache", "levels: {l1: a, l2: {" * 9 + "null: {}" + "}}" * 9, "more than 8 nested"),
+    ("memcache", "levels: {ttl: 9, l1: a, l2: {" * 9 + "null: {}" + "}}" * 9, "more than 8 nested"),
     ("memcache", "regions: {children: {/x/y/: a}, local: /x/z/}", "must be one of the routing prefixes"),
     ("memcache", "regions: {children: {x: a}, local: x}", "is not a routing prefix"),
     ("memcache", "hash: {children: [a, b], weights: [1]}", "one number for each child"),

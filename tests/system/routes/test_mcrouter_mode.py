@@ -60,6 +60,20 @@ def test_the_example_converts_to_the_same_configuration(tmp_path):
     assert "run 'kvferry mcrouter" in run("-t", "-c", EXAMPLE, status=1).stderr
 
 
+@pytest.mark.parametrize("members, key", [({"upgradingL1Exptime": 0}, "ttl"), ({"ncacheExptime": 0}, "miss_ttl"), ({}, None)])
+def test_converted_levels_load_or_name_the_limit_that_they_lack(tmp_path, members, key):
+    route = {"type": "L1L2CacheRoute", "l1": "PoolRoute|a", "l2": "PoolRoute|b", "upgradingL1Exptime": 9, "ncacheExptime": 5,
+             "ncacheUpdatePeriod": 3, **members}
+    (tmp_path / "a.json").write_text(json.dumps({"pools": {name: {"servers": [name + ":1"]} for name in "ab"}, "route": route}))
+    converted = run("config", "convert", "-c", tmp_path / "a.json")
+    (tmp_path / "a.yml").write_text(converted.stdout)
+    checked = run("check", tmp_path / "a.yml", status=1 if key else 0)
+    if key:
+        assert "needs these seconds as '%s'" % key in converted.stdout and "such as %s: " % key in checked.stderr
+    else:
+        assert "warning" not in converted.stdout
+
+
 @pytest.mark.parametrize("keys, message", [
     ("hash_salt: s, servers: [h:1]", "'hash_salt' needs"),
     ("distribution: ch3, ch3_weights: [1], servers: [h:1, h:2]", "one fraction for each server"),

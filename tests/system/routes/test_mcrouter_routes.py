@@ -208,6 +208,7 @@ def test_random_spreads_one_key(router, servers):
     ({"type": "WarmUpRoute", "cold": A, "warm": B}, 500, 1000),
     ({"type": "WarmUpRoute", "cold": A, "warm": B, "exptime": 100}, 0, 100),
     ({"type": "L1L2CacheRoute", "l1": A, "l2": B, "upgradingL1Exptime": 100}, 0, 100),
+    ({"type": "L1L2CacheRoute", "l1": A, "l2": B, "upgradingL1Exptime": 0}, 500, 1000),
 ])
 def test_a_miss_fills_the_first_cache_and_writes_reach_only_that(router, servers, route, least, most):
     client, (first, second, _) = router(route), servers
@@ -216,6 +217,14 @@ def test_a_miss_fills_the_first_cache_and_writes_reach_only_that(router, servers
     first.wait("k", "old")
     assert least < first.ttl("k") <= most
     assert (client.set("k", "new"), client.get("k"), second.get("k")) == ("STORED", "new", "old")
+
+
+def test_two_levels_may_keep_copies_and_misses_without_a_limit(router, servers):
+    client = router({"type": "L1L2CacheRoute", "l1": A, "l2": B, "upgradingL1Exptime": 0, "ncacheUpdatePeriod": 500})
+    servers[1].set("k")
+    assert (client.get("k"), client.get("none")) == ("v", None)
+    wait_for(lambda: None not in (servers[0].get("k"), servers[0].get("none")), 10, "both are cached")
+    assert (servers[0].ttl("k"), servers[0].ttl("none")) == (-1, -1)
 
 
 def test_two_levels_cache_a_miss_until_its_refresh(router, servers):

@@ -5,7 +5,7 @@ import time
 import pytest
 from support.process import wait_for
 from support.redis import request
-from support.cache_route_files import LEVELS, TIERS, WARMUP, pools_in
+from support.cache_route_files import LEVELS, TIERS, TTL_LIMITS, WARMUP, pools_in
 from support.redis_route_files import calls_of, config, transact
 
 SEED = ["SET s 5", "SET t x", "HSET h f 1 g 2", "RPUSH l a b", "SADD e 1 2", "ZADD z 1 a", "XADD x 1-1 f v"]
@@ -45,10 +45,9 @@ def test_a_pipeline_gets_the_replies_of_one_server(routed, redis_server, redis_w
         assert pipeline(client, lines) == pipeline(plain, lines), script
 
 
-@TIERS
-@pytest.mark.parametrize("limit", [0, 500])
-def test_a_copy_keeps_its_ttl(routed, tiers, limit):
-    connect, a, b = routed(tiers % (", ttl: %d" % limit))
+@TTL_LIMITS
+def test_a_copy_keeps_its_ttl(routed, route, limit):
+    connect, a, b = routed(route)
     pipeline(b, [*SEED, "EXPIRE s 100", "EXPIRE h 900"])
     pipeline(connect(), ["GET s", "GET t", "HGET h f", "LLEN l"] * 2)
     for key, left in {"s": 100, "t": limit or -1, "h": limit or 900, "l": limit or -1}.items():

@@ -266,6 +266,8 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
     }
     if (kind.kind == route::RouteKind::NearCache) {
       arguments["ttl"] = "5s";
+    } else if (kind.kind == route::RouteKind::Levels) {
+      arguments["ttl"] = "5";  // Only YAML requires it, so the table does not.
     } else if (kind.kind == route::RouteKind::Regions) {
       arguments["children"] = "{/a/b/: store, /c/d/: other}";
     }

@@ -77,6 +77,10 @@ bool BridgeRoute::translate_to_redis(const request::RouteRequest& request,
 
 bool BridgeRoute::translate_to_cache(const request::RouteCommand& command,
                                      Translation& translation) {
+  if (append_answer_for_impossible_key(command, translation.answer)) {
+    translation.failure = {};
+    return false;
+  }
   const CommandRefusal refusal = write_cache_request(command, options_.now(), line_, value_);
   const bool is_written = refusal.error.empty() && translation.asked.assign(line_, value_);
   if (value_.capacity() > kAnswerBytesKept) {

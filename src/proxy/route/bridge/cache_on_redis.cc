@@ -5,6 +5,7 @@
 
 #include "core/base/instant.h"
 #include "core/base/number_text.h"
+#include "core/base/text.h"
 #include "core/protocol/memcache/reply_lines.h"
 #include "core/protocol/redis_commands/script_cache.h"
 #include "core/request/redis_type.h"
@@ -63,6 +64,12 @@ return 1)";
 constexpr std::string_view kPersist = R"(if redis.call('exists', KEYS[1]) == 0 then return 0 end
 redis.call('persist', KEYS[1])
 return 1)";
+
+// Returns the TTL in seconds, a space and the value. Like memcached, it counts a started second.
+constexpr std::string_view kReadWithTtl = R"(local value = redis.call('get', KEYS[1])
+if not value then return false end
+local left = redis.call('pttl', KEYS[1])
+return string.format('%.0f ', left < 0 and -1 or math.ceil(left / 1000)) .. value)";
 
 constexpr std::string_view kSwap = R"(local value = redis.call('get', KEYS[1])
 if not value then return false end
@@ -193,10 +200,15 @@ void CacheCommand::compose(const MemcacheOp& op, bool keeps_flags, bool is_whole
   static const Script kPersistScript(kPersist, 2);
   static const Script kSwapScript(kSwap, 3);
   static const Script kCountScript(kCount, 4);
+  static const Script kReadWithTtlScript(kReadWithTtl, 5);
   const std::string_view keeps = keeps_flags ? "1" : "0";
   switch (op.verb) {
     case Verb::Read:
-      compose_read(op);
+      if (op.shows_ttl) {
+        begin_script(kReadWithTtlScript, op.key, is_whole);
+      } else {
+        compose_read(op);
+      }
       return;
     case Verb::Set:
     case Verb::Add:
@@ -247,11 +259,13 @@ struct StoredValue {
   std::string_view value;
   std::uint32_t client_flags = 0;
   std::uint64_t unique = 0;
+  std::string_view ttl{};
 };
 
-StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_unique) {
-  StoredValue found{.value = stored};
-  if (shows_unique) {
+StoredValue read_stored(std::string_view stored, bool keeps_flags, const MemcacheOp& op) {
+  const std::string_view ttl = op.shows_ttl ? base::take_until(stored, " ") : std::string_view();
+  StoredValue found{.value = stored, .ttl = ttl};
+  if (op.shows_unique) {
     const std::string digest = redis::ScriptDigest::of(stored).text();
     std::from_chars(digest.data(), digest.data() + kUniqueDigits, found.unique, 16);
   }
@@ -265,19 +279,22 @@ StoredValue read_stored(std::string_view stored, bool keeps_flags, bool shows_un
   return found;
 }
 
-/// Appends the flags that a meta request asks for, in its order, and the line end.
-void append_flags(const request::RouteRequest& request, const StoredValue& found,
+/// Appends the flags that a meta request asks for, in its order, and the line end. `found` is null
+/// for a reply without an item.
+void append_flags(const request::RouteRequest& request, const StoredValue* found,
                   std::string& out) {
   for_each_flag(request, [&](char letter, std::string_view text) {
     if (letter == 'k') {
-      out.append(" k").append(request.key());
+      out.append(" k").append(request.key()).append(request.shown().base64_key ? " b" : "");
     } else if (letter == 'O') {
       out.append(" O").append(text);
-    } else if (letter == 'f' || letter == 's' || letter == 'c') {
+    } else if (found != nullptr && letter == 't') {
+      out.append(" t").append(found->ttl);
+    } else if (found != nullptr && letter == 'f') {
+      base::append_number(out.append(" f"), found->client_flags);
+    } else if (found != nullptr && (letter == 's' || letter == 'c')) {
       out.append(" ").push_back(letter);
-      base::append_number(out, letter == 'f'   ? found.client_flags
-                               : letter == 's' ? found.value.size()
-                                               : found.unique);
+      base::append_number(out, letter == 's' ? found->value.size() : found->unique);
     }
     return std::string_view();
   });
@@ -303,7 +320,7 @@ void append_item(const request::RouteRequest& request, const MemcacheOp& op,
   if (shows_value) {
     base::append_number(out, found.value.size());
   }
-  append_flags(request, found, out);
+  append_flags(request, &found, out);
   if (shows_value) {
     out.append(found.value).append("\r\n");
   }
@@ -325,7 +342,7 @@ void append_outcome(const request::RouteRequest& request, const MemcacheOp& op,
                     const WriteOutcome& outcome, std::string& out) {
   if (op.is_meta) {
     out.append(outcome.meta.word());
-    append_flags(request, {}, out);
+    append_flags(request, nullptr, out);
   } else {
     out.append(outcome.classic.text);
   }
@@ -362,10 +379,12 @@ void append_cache_answer(const request::RouteRequest& request, const MemcacheOp&
   const bool is_gone = is_expired(op);
   switch (op.verb) {
     case Verb::Read:
-      if (is_missing) {
-        out.append(op.is_meta ? "EN\r\n" : "END\r\n");
+      if (is_missing && op.is_meta) {
+        append_flags(request, nullptr, out.append("EN"));
+      } else if (is_missing) {
+        out.append("END\r\n");
       } else {
-        append_item(request, op, read_stored(reply.value(), keeps_flags, op.shows_unique), out);
+        append_item(request, op, read_stored(reply.value(), keeps_flags, op), out);
       }
       return;
     case Verb::Increase:

@@ -3,8 +3,8 @@
 //   set k 5 60 3     SET k <mark><5>abc EX 60        +OK    STORED
 //   mg k v f         GET k                           $9...  VA 3 f5
 //
-// A request that no single Redis command can express, such as cas, incr or append, becomes a
-// script. After its first use a script is sent by its SHA1.
+// A request that no single Redis command can express, such as cas, incr, append or a read with the
+// TTL, becomes a script. After its first use a script is sent by its SHA1.
 //
 // In the mode "drop", client flags are not stored and nonzero ones are refused. The mode "prefix"
 // stores them in front of the value, after a two-byte marker that cannot occur in UTF-8.

@@ -21,6 +21,7 @@ constexpr std::string_view kNoMetaFlag =
     "CLIENT_ERROR kvferry: a bridge to Redis does not support this flag\r\n";
 constexpr std::string_view kNoCommand =
     "CLIENT_ERROR kvferry: a bridge to Redis does not support this command\r\n";
+constexpr std::string_view kBadKey = "CLIENT_ERROR error decoding key\r\n";
 constexpr std::string_view kBadDelta = "CLIENT_ERROR invalid numeric delta argument\r\n";
 
 constexpr std::size_t kDeltaDigitsMax = 20;
@@ -137,7 +138,7 @@ std::string_view refusal_unless(bool is_valid, std::string_view refusal) {
 
 /// Reads one flag of a meta request. Returns the refusal, or an empty text.
 std::string_view read_flag(Command command, char letter, std::string_view text, MemcacheOp& op) {
-  if (letter == 'q' || letter == 'k' || letter == 'O') {
+  if (letter == 'q' || letter == 'k' || letter == 'O' || letter == 'b') {
     return {};
   }
   const bool reads = command == Command::Mg;
@@ -152,6 +153,9 @@ std::string_view read_flag(Command command, char letter, std::string_view text, 
     case 'c':
       op.shows_unique = true;
       return refusal_unless(reads, kNoMetaFlag);
+    case 't':
+      op.shows_ttl = true;
+      return refusal_unless(reads, kNoMetaFlag);
     case 'T':
       if (!reads && !stores) {
         return kNoMetaFlag;
@@ -163,7 +167,10 @@ std::string_view read_flag(Command command, char letter, std::string_view text, 
       }
       return refusal_unless(memcache::read_number(text, op.client_flags), kBadLine);
     case 'C':
-      if (!stores) {
+      if (command == Command::Md) {
+        op.has_exptime = true;
+        op.exptime = -1;
+      } else if (!stores) {
         return kNoMetaFlag;
       }
       op.verb = Verb::Swap;
@@ -194,7 +201,7 @@ std::string_view read_meta(const request::RouteRequest& request, MemcacheOp& op)
     op.verb = Verb::Swap;
     return refusal.empty() && has_mode ? kNoMetaFlag : refusal;
   }
-  return refusal;
+  return refusal.empty() && op.shows_ttl && op.has_exptime ? kNoMetaFlag : refusal;
 }
 
 }  // namespace
@@ -203,8 +210,11 @@ std::string_view read_memcache_op(const request::RouteRequest& request, bool kee
                                   MemcacheOp& op) {
   op = {.verb = verb_of(request.command()),
         .is_meta = request.is_meta(),
-        .key = request.key(),
         .value = without_end(request.value_with_end())};
+  op.key = request::plain_key(request.shown(), op.key_buffer);
+  if (request.shown().base64_key && op.key.data() != op.key_buffer.data()) {
+    return kBadKey;
+  }
   const std::string_view refusal = op.is_meta ? read_meta(request, op) : read_classic(request, op);
   if (!refusal.empty()) {
     return refusal;

@@ -1,14 +1,15 @@
 // MemcacheOp describes a classic or meta memcached request in a form that a bridge can translate.
 //
 // Source:    memcached protocol.txt.
-// Lifetime:  It views the request that it was read from.
-// Threads:   It is a plain value.
+// Lifetime:  It views the request that it was read from, and its own buffer, so do not copy it.
+// Threads:   There is no shared state.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <string_view>
 
+#include "core/request/key_effect.h"
 #include "core/request/route_request.h"
 
 namespace kvferry::route {
@@ -21,7 +22,7 @@ struct MemcacheOp {
     Replace,
     Append,
     Prepend,
-    Swap,  // cas
+    Swap,  // cas, or a delete with a CAS value, which swaps in an expired item
     Delete,
     Touch,
     Increase,
@@ -30,13 +31,15 @@ struct MemcacheOp {
   Verb verb = Verb::Read;
   bool is_meta = false;
   bool shows_unique = false;  // The reply must have a CAS value, as for gets.
-  std::string_view key{};
+  bool shows_ttl = false;
+  std::string_view key{};  // A base64 key is decoded.
   std::string_view value{};
   std::string_view delta{};  // Digits.
   std::uint32_t client_flags = 0;
   std::uint64_t unique = 0;
   std::int64_t exptime = 0;
   bool has_exptime = false;
+  request::KeyBuffer key_buffer{};
 };
 
 /// Reads `request` into `op`. Returns the error line if it cannot be translated, or an empty view.

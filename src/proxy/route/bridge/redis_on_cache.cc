@@ -27,8 +27,10 @@ constexpr std::string_view kNotANumber = "ERR value is not an integer or out of 
 constexpr std::string_view kSyntax = "ERR syntax error";
 /// Memcached's times have 32 bits.
 constexpr std::int64_t kTimeMax = std::numeric_limits<std::int32_t>::max();
+/// The reply of TTL and PTTL for a missing key.
+constexpr std::int64_t kTtlOfMissingKey = -2;
 
-enum class CacheVerb : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire };
+enum class CacheVerb : std::uint8_t { None, Get, Set, SetNx, Delete, Exists, Count, Expire, Ttl };
 
 CacheVerb kind_of(const request::RouteCommand& command) {
   using redis::Id;
@@ -53,6 +55,9 @@ CacheVerb kind_of(const request::RouteCommand& command) {
       return CacheVerb::Count;
     case Id::Expire:
       return CacheVerb::Expire;
+    case Id::Ttl:
+    case Id::Pttl:
+      return CacheVerb::Ttl;
     default:
       return command.command().has(redis::Trait::SetsWithTtl) ? CacheVerb::Set : CacheVerb::None;
   }
@@ -211,6 +216,9 @@ CommandRefusal write_cache_request(const request::RouteCommand& command, base::W
     case CacheVerb::Exists:
       line.assign("mg ").append(key).append("\r\n");
       return {};
+    case CacheVerb::Ttl:
+      line.assign("mg ").append(key).append(" t\r\n");
+      return {};
     case CacheVerb::Delete:
       line.assign("delete ").append(key).append("\r\n");
       return {};
@@ -238,6 +246,20 @@ call::Failure append_failure(const request::RouteReply& reply, resp::ReplyWriter
     writer.error(std::string("ERR kvferry: memcached replied: ").append(line));
   }
   return reply.failure() ? reply.failure() : call::outcome_unknown(call::FailureKind::Rejected);
+}
+
+void append_ttl(const request::RouteCommand& command, const request::RouteReply& reply,
+                resp::ReplyWriter& writer) {
+  std::int64_t seconds = 0;
+  if (!reply.is_hit()) {
+    writer.integer(kTtlOfMissingKey);
+  } else if (!resp::read_integer(reply.find_flag('t').text, seconds) || seconds > UINT32_MAX) {
+    writer.error("ERR kvferry: memcached did not report a valid TTL");
+  } else if (seconds < 0) {
+    writer.integer(-1);
+  } else {
+    writer.integer(command.command().id == redis::Id::Pttl ? seconds * 1000 : seconds);
+  }
 }
 
 void append_success(const request::RouteCommand& command, const request::RouteReply& reply,
@@ -268,6 +290,9 @@ void append_success(const request::RouteCommand& command, const request::RouteRe
     case CacheVerb::Exists:
       writer.integer(code == ReplyCode::MetaHd ? 1 : 0);
       return;
+    case CacheVerb::Ttl:
+      append_ttl(command, reply, writer);
+      return;
     case CacheVerb::Count:
       if (memcache::read_number(reply.value(), number)) {
         writer.integer(number);
@@ -282,6 +307,25 @@ void append_success(const request::RouteCommand& command, const request::RouteRe
 }
 
 }  // namespace
+
+bool append_answer_for_impossible_key(const request::RouteCommand& command, std::string& out) {
+  const CacheVerb kind = command.is_block() ? CacheVerb::None : kind_of(command);
+  const bool creates_nothing = kind == CacheVerb::Get || kind == CacheVerb::Exists ||
+                               kind == CacheVerb::Ttl || kind == CacheVerb::Delete;
+  if (!creates_nothing || is_cache_key(command.words()[1])) {
+    return false;
+  }
+  resp::ReplyWriter writer(command.ask().version(), out);
+  if (command.command().id == redis::Id::Mget) {
+    writer.array(1);
+  }
+  if (kind == CacheVerb::Get) {
+    writer.null();
+  } else {
+    writer.integer(kind == CacheVerb::Ttl ? kTtlOfMissingKey : 0);
+  }
+  return true;
+}
 
 call::Failure append_redis_answer(const request::RouteCommand& command,
                                   const request::RouteReply& reply, std::string& out) {

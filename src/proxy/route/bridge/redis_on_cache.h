@@ -30,6 +30,10 @@ struct CommandRefusal {
 CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
                                    std::string& line, std::string& value);
 
+/// No item has a key that memcached refuses. If `command` has such a key and would not create it,
+/// this appends the reply for a missing key and returns true.
+bool append_answer_for_impossible_key(const request::RouteCommand& command, std::string& out);
+
 /// Appends the Redis reply for memcached's `reply` to that request. Returns the failure that the
 /// appended reply reports, if any.
 call::Failure append_redis_answer(const request::RouteCommand& command,

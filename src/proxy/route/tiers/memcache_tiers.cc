@@ -24,24 +24,27 @@ constexpr std::string_view kPlainGetFlags = "vfstkOqb";
 /// The flags of a reply that mark a stale item, or a lease to replace it.
 constexpr std::string_view kLeaseFlags = "WXZ";
 
+/// The opaque value of a fetch that accepts the TTL of a copy in a `levels` route below.
+constexpr std::string_view kCopyOpaque = "kvferry:copy";
+
 std::string_view client_flags_in(const request::RouteReply& item) {
   return item.is_meta() ? item.find_flag('f').text : memcache::token_at(item.bytes(), 2);
 }
 
 class MemcacheTierRun final : public TierRun {
  public:
-  using TierRun::TierRun;
+  explicit MemcacheTierRun(TierRoute& route) : TierRun(route), has_tier_below_(route.tier() != 0) {}
 
  private:
   using Command = memcache::Command;
 
   Plan make_plan() override {
     const Command command = asked().command();
-    if (command == Command::Get || is_plain_meta_get()) {
+    if (command == Command::Get || (is_plain_meta_get() && !needs_ttl_of_back())) {
       return {.reads_front = true, .is_plain = true, .falls_back = true, .copying = Copying::Tried};
     }
     if (!is_front_owner()) {
-      return {};  // CAS values and leases must be those of the child that gets the writes.
+      return {};  // CAS values, leases and TTLs must be those of the child that gets the writes.
     }
     if (!options().invalidates && memcache::is_retrieval(command)) {
       // As in mcrouter, the cold cache has the last word in a warm-up, and the second level
@@ -165,6 +168,11 @@ class MemcacheTierRun final : public TierRun {
            });
   }
 
+  /// A copy in the first level may expire long before its item.
+  bool needs_ttl_of_back() const {
+    return !is_front_owner() && has_flag('t') && asked().find_flag('O').text != kCopyOpaque;
+  }
+
   /// The client's own mg may not return enough of an item to recognize a cached miss.
   bool fetches_front() const { return options().miss_ttl && plan().is_plain && asked().is_meta(); }
 
@@ -191,7 +199,11 @@ class MemcacheTierRun final : public TierRun {
   }
 
   void send_fetch(std::size_t child, std::size_t slot) {
-    send_line(child, slot, line("mg {} v f t{}\r\n", asked().key(), is_base64() ? " b" : ""));
+    // A short TTL does no harm to a first level, so the levels below it may answer from their own.
+    const bool accepts_copy = has_tier_below_ && !is_front_owner();
+    send_line(child, slot,
+              line("mg {} v f t{}{}{}\r\n", asked().key(), is_base64() ? " b" : "",
+                   accepts_copy ? " O" : "", accepts_copy ? kCopyOpaque : ""));
   }
 
   void answer_miss() {
@@ -255,6 +267,7 @@ class MemcacheTierRun final : public TierRun {
     return text_;
   }
 
+  bool has_tier_below_;
   std::string text_;
 };
 

@@ -67,7 +67,8 @@ TEST_F(BridgeTest, ReadsForClientsOfMemcached) {
       {"mg k v\r\n", "GET k", "$-1\r\n", "EN\r\n"},
       {"mg k T60 v\r\n", "GETEX k EX 60", bulk("x"), "VA 1\r\nx\r\n"},
       {"get k\r\n", "GET k", "-WRONGTYPE no\r\n", "SERVER_ERROR WRONGTYPE no\r\n"},
-      {"mg k t\r\n", "", "x",
+      {"mg k v Oab k\r\n", "GET k", "$-1\r\n", "EN Oab kk\r\n"},
+      {"mg k h\r\n", "", "x",
        "CLIENT_ERROR kvferry: a bridge to Redis does not support this flag\r\n"},
   });
 }
@@ -164,7 +165,10 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
       {"set k v GET", "", "x",
        "-ERR kvferry: memcached has no equivalent of this option of SET\r\n"},
       {"set k v EX 0", "", "x", "-ERR invalid expire time in 'set' command\r\n"},
-      {"get " + std::string(251, 'k'), "", "x",
+      {"pttl k", "mg k t\r\n", "HD t5\r\n", ":5000\r\n"},
+      {"ttl k", "mg k t\r\n", "HD t-1\r\n", ":-1\r\n"},
+      {"get " + std::string(251, 'k'), "", "x", "$-1\r\n"},
+      {"incr " + std::string(251, 'k'), "", "x",
        "-ERR kvferry: a memcached key must have at most 250 bytes and no spaces\r\n"},
   });
 }
