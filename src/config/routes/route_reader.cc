@@ -257,7 +257,10 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
     read_commands(arguments, draft, reader);
   } else if (arguments.is_mapping()) {
     const std::string noun = fmt::format("'{}'", kind->word);
+    // The keys below a rename route no longer have the prefix of their entry in `map`.
+    draft.prefix = kind->kind == RouteKind::Rename ? std::string_view() : outer.prefix;
     reader.read_mapping(arguments, kind->keys, {.noun = noun}, draft);
+    draft.prefix = outer.prefix;
     check_required_of_route(*kind, *entry.key, arguments, reader);
   }
   if (kind->kind != RouteKind::RateLimit) {

@@ -24,9 +24,11 @@ ErrorClass error_class_of(const request::RouteReply& reply) {
                                                             : ErrorClass::Connection;
 }
 
-/// A declined Redis write, such as SET NX of a key that exists, has the reply of a miss.
+/// A declined Redis write, such as SET NX of a key that exists, has the reply of a miss, and a
+/// script may return one for any reason.
 bool may_miss(const request::RouteRequest& request) {
-  return !request.is_redis() || !request::may_change(request);
+  return !request.is_redis() || (!request::may_change(request) &&
+                                 request.redis()->command().key_rule != redis::KeyRule::Script);
 }
 
 /// Returns whether the request may go to another child after `child` has failed to serve it.

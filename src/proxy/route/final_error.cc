@@ -6,7 +6,9 @@ namespace kvferry::route {
 
 bool is_final_error(const request::RouteReply& reply) {
   if (reply.failure()) {
-    return reply.failure().kind == call::FailureKind::Overload;
+    return reply.failure().kind == call::FailureKind::Overload ||
+           reply.failure() == call::not_sent(call::FailureKind::Rejected) ||
+           is_route_refusal(reply.bytes());
   }
   if (reply.type() != request::AnswerType::Error) {
     return false;

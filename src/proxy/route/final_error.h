@@ -1,10 +1,11 @@
 // A final error does not indicate a fault of the child that returned it, so another child's reply
-// must not replace it. There are two kinds:
+// must not replace it. There are three kinds:
 //
 // - The request is at fault, as with `incr` on a text or WRONGTYPE. A single server would return
 //   this error, while another child might run the write on a key that it does not hold.
 // - A limit of kvferry refused the request. The child is healthy and holds the key, so another
 //   child's miss would be false, and a write there would leave a stale value behind.
+// - A route refused the request, which would not be right on another child's data either.
 //
 // Threads: These functions run on the route's worker.
 #pragma once

@@ -48,7 +48,6 @@ std::string_view NativeRoute::find_refusal(const request::RedisCommandOrBlock& a
   return refusal_;
 }
 
-/// The error is not marked as a failure, so no failover replaces it with another child's reply.
 bool NativeRoute::refuse_for(Call& call, const request::RedisCommandOrBlock& ask,
                              std::string_view error) {
   if (error.empty()) [[likely]] {

@@ -119,7 +119,10 @@ void RateLimitRoute::serve(Call& call, const request::RedisCommandOrBlock& ask) 
   if (lets_pass()) {
     pass(call, ask, children().front());
   } else {
-    request::refuse_redis(call, kLimitError);
+    // A failover may send a read elsewhere. A write there would hide from the reads that pass.
+    request::refuse_redis(
+        call, kLimitError,
+        request::may_write(ask.command()) ? call::FailureKind::Rejected : call::FailureKind::Down);
   }
 }
 

@@ -17,8 +17,10 @@ struct RouteChild {
   Protocols protocols = Protocols::Memcache;
   /// A route decides itself what the client sees, so it receives quiet requests unchanged.
   bool is_route = false;
-  bool takes_holds = false;   // It or a route below it does; see ClientOrder::hold().
-  bool renames_keys = false;  // It or a route below it does.
+  // These describe the child and all routes below it.
+  bool takes_holds = false;  // See ClientOrder::hold().
+  bool renames_keys = false;
+  bool has_bridge = false;
 
   bool serves_memcache() const noexcept { return protocols != Protocols::Redis; }
   bool serves_redis() const noexcept { return protocols != Protocols::Memcache; }

@@ -223,6 +223,8 @@ RouteChild child_of(NativeRoute& route, const RouteSpec& spec, std::span<const R
       takes_holds(spec, is_redis) || std::ranges::any_of(children, &RouteChild::takes_holds);
   child.renames_keys =
       spec.kind == RouteKind::Rename || std::ranges::any_of(children, &RouteChild::renames_keys);
+  child.has_bridge =
+      spec.kind == RouteKind::Bridge || std::ranges::any_of(children, &RouteChild::has_bridge);
   return child;
 }
 

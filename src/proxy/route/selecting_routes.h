@@ -146,7 +146,7 @@ class ErrorRoute final : public NativeRoute {
 
  private:
   void serve(call::Call& call, const request::RedisCommandOrBlock& /*ask*/) override {
-    call::fail(call, redis_line_, call::not_sent(call::FailureKind::Rejected));
+    call::fail(call, redis_line_, call::not_sent(call::FailureKind::Down));
   }
 
   std::string line_;

@@ -5,6 +5,7 @@
 
 #include "core/call/target.h"
 #include "core/protocol/memcache/reply.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "proxy/fanout/redis_parts.h"
 #include "proxy/route/bridge/redis_on_cache.h"
@@ -34,6 +35,16 @@ std::string_view BridgeRoute::join(const redis::Request& request, call::BlockPla
   return children().front().serves_redis() ? NativeRoute::join(request, place) : kNoTransactions;
 }
 
+call::Explanation BridgeRoute::explain(const redis::Request& request) {
+  call::Explanation told = NativeRoute::explain(request);
+  if (told.error.empty() && !children().front().serves_redis() && !fanout::is_divisible(request)) {
+    request::RouteCommand command;
+    command.borrow(request::RedisCommandOrBlock(request));
+    told.error = write_cache_request(command, options_.now(), line_, value_).error;
+  }
+  return told;
+}
+
 void BridgeRoute::start(RouteRun& run) {
   const RouteChild& child = children().front();
   const bool is_understood =
@@ -48,6 +59,10 @@ void BridgeRoute::start(RouteRun& run) {
   Translation& translation = translations_.take_or_make();
   run.note = &translation;
   if (translate(run, translation)) {
+    if (const request::RouteCommand* const command = translation.asked.redis();
+        command != nullptr && command->command().id == redis::Id::Evalsha) {
+      run.hold(Followers::None);  // The request is sent again if the server lacks the script.
+    }
     ask(run, translation);
   } else {
     answer(run, translation);

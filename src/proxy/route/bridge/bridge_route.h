@@ -43,6 +43,7 @@ class BridgeRoute final : public WaitingRoute {
   };
 
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
+  call::Explanation explain(const redis::Request& request) override;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) override;
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <span>
 
-#include "core/base/line_end.h"
+#include "core/call/server_errors.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/request/key_effect.h"
@@ -29,9 +29,11 @@ std::uint32_t count_ok(RouteRun& run) {
   return count;
 }
 
-/// Returns whether the first child has run the request, or has found fault with it.
+/// Returns whether the first child has run the request, or has declined it while it serves reads.
 bool has_first_decided(RouteRun& run) {
-  return run.is_ok(0) || (run.context().is_complete(0) && is_final_error(run.context().reply(0)));
+  const request::RouteReply& reply = run.context().reply(0);
+  return run.context().is_complete(0) &&
+         (reply.failure() ? is_final_error(reply) : !call::is_server_closed_error(reply.bytes()));
 }
 
 /// Makes `out` the write that a successful `conditional` with a CAS value has amounted to.
@@ -60,7 +62,9 @@ Severity severity_of(const request::RouteReply& reply) {
 }
 
 ReplicatingRoute::ReplicatingRoute(const RouteSetup& setup, Replication replication)
-    : WaitingRoute(setup), replication_(std::move(replication)) {}
+    : WaitingRoute(setup),
+      replication_(std::move(replication)),
+      has_bridge_(std::ranges::any_of(children(), &RouteChild::has_bridge)) {}
 
 call::Explanation ReplicatingRoute::explain(const redis::Request& request) {
   call::Explanation told = NativeRoute::explain(request);
@@ -172,8 +176,8 @@ std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask,
                                              : redis::for_each_request(*ask.block, has_effect));
   }
   const redis::Routing routing = ask.command().routing;
-  if (traits == 0 && (routing == redis::Routing::SingleKey || routing == redis::Routing::SplitKeys))
-      [[likely]] {
+  if (traits == 0 && !has_bridge_ &&
+      (routing == redis::Routing::SingleKey || routing == redis::Routing::SplitKeys)) [[likely]] {
     return error;
   }
   const std::size_t count = replication_.is_best_effort ? 1 : children().size();
@@ -202,7 +206,7 @@ std::string ReplicatingRoute::find_child_error(const RouteChild& child,
   }
   if (ask.request == nullptr) {
     redis::for_each_request(*ask.block, joins);
-  } else if (ask.command().key_rule == redis::KeyRule::None ||
+  } else if (child.has_bridge || ask.command().key_rule == redis::KeyRule::None ||
              (traits & bit_of(RequestTrait::HiddenKeys)) != 0) {
     error = child.target->explain(*ask.request).error;
   } else {

@@ -81,6 +81,7 @@ class ReplicatingRoute : public WaitingRoute {
   Quorum quorum_of(RouteRun& run) const;
 
   Replication replication_;
+  bool has_bridge_;  // A child may refuse even a plain command.
   RedisCopy copy_{replication_.share};
 };
 

@@ -141,6 +141,11 @@ const RouteRow& row_of(const RouteSpec& spec) noexcept {
   return found == std::end(kRows) ? kMissingRow : *found;
 }
 
+bool is_route_refusal(std::string_view reply) noexcept {
+  return reply.starts_with("-ERR kvferry: the ") &&
+         reply.find(" route refuses '") != std::string_view::npos;
+}
+
 const RouteRow& passing_row() noexcept {
   return *std::ranges::find(kRows, Direct, &RouteRow::kind);
 }

@@ -61,7 +61,9 @@ const RouteRow& passing_row() noexcept;
 
 /// Returns the error text with which a route refuses `command`. `reason` completes "because ...".
 std::string refusal_text(const RouteRow& row, std::string_view command, std::string_view reason);
-/// The same for a command with the `refused` traits, of which it must have one.
+/// Returns whether `reply` is such an error, of this process or of one behind it.
+bool is_route_refusal(std::string_view reply) noexcept;
+/// Returns the error text for a command with the `refused` traits, of which it must have one.
 std::string refusal_text(const RouteRow& row, std::string_view command, RequestTraits refused);
 
 }  // namespace kvferry::route

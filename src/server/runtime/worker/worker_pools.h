@@ -1,7 +1,8 @@
 // WorkerPools: one worker's pools of one protocol, across reloads. PoolType is pool::Pool or
 // pool::RedisPool.
-// A snapshot is an immutable version of one pool's servers and settings. A retired pool stays alive
-// until it has drained, and sweep() then invalidates the pointers to it.
+// A snapshot is an immutable version of one pool's servers and settings. A removed pool still
+// serves until it is retired. It then stays alive until it has drained, and sweep() then
+// invalidates the pointers to it.
 //
 // Threads: Only its worker may use it.
 #pragma once
@@ -23,7 +24,7 @@ class WorkerPools {
  public:
   using Snapshots = std::vector<std::shared_ptr<const pool::PoolSnapshot>>;
 
-  /// Adopts the `snapshots` that use `protocol`, and retires all other pools. A pool that already
+  /// Adopts the `snapshots` that use `protocol`, and removes all other pools. A pool that already
   /// has its snapshot is left alone.
   void apply(const pool::PoolContext& context, const Snapshots& snapshots,
              backend::Protocol protocol) {
@@ -50,9 +51,15 @@ class WorkerPools {
     }
     for (auto& [name, pool] : before) {
       if (pool != nullptr) {
-        pool->retire();
-        retired_.push_back(std::move(pool));
+        removed_.push_back(std::move(pool));
       }
+    }
+  }
+  /// Makes the pools that apply() has removed refuse new requests, and drain.
+  void retire_removed() {
+    for (auto& pool : std::exchange(removed_, {})) {
+      pool->retire();
+      retired_.push_back(std::move(pool));
     }
   }
 
@@ -71,6 +78,7 @@ class WorkerPools {
   const std::vector<PoolType*>& changed() const { return changed_; }
   /// Fails all outstanding requests, including those of retired pools.
   void shut() {
+    retire_removed();
     for (const auto& [name, pool] : pools_) {
       pool->shut();
     }
@@ -85,6 +93,7 @@ class WorkerPools {
 
  private:
   std::unordered_map<std::string, std::unique_ptr<PoolType>> pools_;
+  std::vector<std::unique_ptr<PoolType>> removed_;
   std::vector<std::unique_ptr<PoolType>> retired_;
   std::vector<PoolType*> changed_;
 };

@@ -42,6 +42,7 @@ class WorkerRoutes {
 
   /// The pools of the previous plan must still exist, and `clock` must outlive this object.
   void apply(const RoutePlans& plans, const FindPool& find_pool, const local::StoreTarget& clock);
+  bool is_empty() const { return slots_.empty(); }
   bool contains(const std::string& name) const { return slots_.contains(name); }
   /// Returns the target for the listeners of the entry `name`.
   /// contains(name) must be true. The target is valid until a sweep() after its replacement.

@@ -43,6 +43,11 @@ void announce_backends(const PoolType& pool, stats::StatsRegistry& registry) {
 
 }  // namespace
 
+/// With routes, a removed pool goes on serving for a while. Blocked clients then have time to move,
+/// and the requests of replaced routes can take their remaining steps.
+constexpr base::Millis kRemovalGraceMin{500};
+constexpr base::Millis kRemovalGraceMax{10'000};
+
 WorkerTargets::WorkerTargets(const Worker::Setup& setup, net::Loop& loop, call::CallPool& calls)
     : setup_(setup),
       loop_(loop),
@@ -117,7 +122,19 @@ void WorkerTargets::apply(const Plan& plan, backend::PoolEvents& events) {
     }
     return target(std::string(name));
   };
+  const bool has_routes = !routes_.is_empty() || !plan.routes.empty();
   routes_.apply(plan.routes, find_leaf, store_.memcache_server());
+  if (!has_routes) {
+    retire_removed_pools();
+  } else {
+    removed_at_ = loop_.now();
+  }
+}
+
+void WorkerTargets::retire_removed_pools() {
+  removed_at_.reset();
+  pools_.retire_removed();
+  redis_pools_.retire_removed();
 }
 
 void WorkerTargets::apply_pools(const Plan& plan, const pool::PoolContext& context) {
@@ -181,7 +198,7 @@ void WorkerTargets::apply_ring_store(const Plan& plan, const pool::PoolContext& 
 void WorkerTargets::sweep() {
   routes_.sweep();
   // A retired route may still send requests to a retired pool.
-  if (!routes_.has_retired()) {
+  if (!routes_.has_retired() && !removed_at_) {
     pools_.sweep();
     redis_pools_.sweep();
     durable_.sweep();
@@ -189,6 +206,10 @@ void WorkerTargets::sweep() {
 }
 
 void WorkerTargets::run_maintenance() {
+  if (removed_at_ &&
+      loop_.now() - *removed_at_ >= (routes_.has_retired() ? kRemovalGraceMax : kRemovalGraceMin)) {
+    retire_removed_pools();
+  }
   pools_.for_each([](const pool::Pool& pool) {
     for (const auto& backend : pool.backends()) {
       backend->run_maintenance();

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "server/runtime/stores/worker_durable.h"
@@ -61,6 +62,7 @@ class WorkerTargets {
  private:
   call::Target& pool_or_store(const std::string& name);
   void apply_pools(const Plan& plan, const pool::PoolContext& context);
+  void retire_removed_pools();
   void apply_ring_store(const Plan& plan, const pool::PoolContext& context);
 
   const Worker::Setup& setup_;
@@ -76,6 +78,7 @@ class WorkerTargets {
   std::unique_ptr<ScriptWorker> scripts_;
   WorkerNode node_;
   WorkerRedis redis_host_;
+  std::optional<base::SteadyTime> removed_at_;  // The last reload, until its removed pools retire.
   base::Micros flush_delay_{0};
   std::uint64_t blocked_requests_ = 0;
 };
