@@ -50,7 +50,7 @@ sanitized_system_tests() {
   local system_files
   mapfile -t system_files < <(selected_files | grep -vxF "$large_values")
   prepare_sanitizer "$1" && KVFERRY_DIFFERENTIAL_COMMANDS=${KVFERRY_DIFFERENTIAL_COMMANDS:-5000} system_tests "$1" "${wrapper[@]}" &&
-    { [ "$1" != asan ] || play_generated_routes; }
+    { [ "$1" != asan ] || { play_generated_routes && play_generated_trees; }; }
 }
 sanitized_large_values() {
   [[ $(selected_files) == *"$large_values"* ]] || { echo "Skipped, because these tests are not in quarter $quarter."; return; }
@@ -69,6 +69,11 @@ play_scenarios() {
 routes_per_week=600
 play_generated_routes() {
   KVFERRY_BINARY=build/asan/kvferry tests/system/lua/generated_routes/play $(($(date +%s) / (7 * 86400) * routes_per_week)) --count $routes_per_week
+}
+
+trees_per_week=500
+play_generated_trees() {
+  KVFERRY_BINARY=build/asan/kvferry tests/system/routes/generated_trees/play $(($(date +%s) / (7 * 86400) * trees_per_week)) --count $trees_per_week
 }
 
 upgrade_tests() {

@@ -1,0 +1,108 @@
+"""Draws trees of routes that must behave as one server."""
+
+import itertools
+import random
+from dataclasses import dataclass, replace
+
+ROUTES_MAX = 4
+REPLICATING = {"allsync", "allfirst", "allfastest", "allmajority", "split", "readwrite"}
+# These routes answer before all their children have, so another client can overtake a write.
+ANSWERING_EARLY = REPLICATING - {"allsync"}
+# While all servers are healthy, these routes leave all children but the first empty.
+WITH_SPARES = {"failover", "zfailover", "migrate", "fallback"}
+# The file names the first child of these routes twice, and a near cache would then miss the writes of the other mention.
+NAMING_TWICE = {"readwrite", "commands"}
+CHOOSING = {"failover", "zfailover", "allfastest", "allmajority", "random", "warmup", "levels", "migrate"}
+
+# The weight of each kind of route. `fallback` is mcrouter's WarmUpRoute or L1L2CacheRoute, which write only their first child.
+EVERYWHERE = {"allsync": 4, "allfirst": 2, "allfastest": 3, "allmajority": 3, "split": 4, "readwrite": 3, "failover": 3,
+              "rename": 5, "prefixes": 2, "commands": 2, "random": 1, "ttl": 3, "migrate": 1}
+IN_YAML = {**EVERYWHERE, "zfailover": 2, "warmup": 4, "levels": 4, "nearcache": 3, "ratelim": 2, "direct": 1,
+           "bridge": 1}
+KINDS = {"redis": IN_YAML, "memcache": {**IN_YAML, "hash": 2, "chunks": 3, "coalesce": 2},
+         "mcrouter": {**EVERYWHERE, "hash": 2, "fallback": 2}}
+VARIANTS = {
+    "allsync": ("", "", "worst"), "split": ("", "", "writes", "async", "percent", "keys"), "failover": ("", "", "miss"),
+    "readwrite": ("allsync", "allsync", "allfirst", "last"), "migrate": ("before", "after"), "fallback": ("warmup", "levels"),
+    "commands": ("get", "set", "delete"), "rename": ("p:", "app/"),
+}
+
+
+@dataclass(frozen=True)
+class Node:
+    """A route, or a pool. The first child is the one that has the data: `warm` of `warmup`, and `l2` of `levels`."""
+    kind: str
+    children: tuple = ()
+    variant: str = ""
+    servers: tuple = ()  # A pool, a `bridge` and a `random` route have numbered servers instead of children.
+    is_late: bool = False  # Until the first reload, the first child stands in the route's place.
+
+    def walk(self):
+        yield self
+        for child in self.children:
+            yield from child.walk()
+
+    def has(self, *kinds) -> bool:
+        return any(node.kind in kinds for node in self.walk())
+
+    @property
+    def has_late_routes(self) -> bool:
+        return any(node.is_late for node in self.walk())
+
+    @property
+    def is_throttled(self) -> bool:
+        return (self.kind, self.variant) == ("ratelim", "tight")
+
+    def at_start(self) -> "Node":
+        if self.is_late:
+            return self.children[0].at_start()
+        return replace(self, children=tuple(child.at_start() for child in self.children))
+
+    def __str__(self) -> str:
+        name = "late " * self.is_late + self.kind + ("[%s]" % self.variant if self.variant else "")
+        return "%s(%s)" % (name, ", ".join(map(str, self.children or self.servers)))
+
+
+def draw_tree(chance: random.Random, dialect: str) -> Node:
+    """`dialect` is "redis" or "memcache" for YAML, or "mcrouter"."""
+    tree = _Drawer(chance, dialect).node(chance.choice((1, 1, 2, 2, 3, 3, ROUTES_MAX)), frozenset())
+    # A limit that is reached further down would let replicas differ.
+    return replace(tree, variant="tight") if tree.kind == "ratelim" and chance.random() < 0.6 else tree
+
+
+class _Drawer:
+    def __init__(self, chance: random.Random, dialect: str):
+        self._chance, self._dialect, self._numbers = chance, dialect, itertools.count()
+
+    def node(self, routes: int, barred: frozenset) -> Node:
+        chance = self._chance
+        if routes == 0:
+            return Node("pool", servers=tuple(itertools.islice(self._numbers, 2 if chance.random() < 0.1 else 1)))
+        kinds = {kind: weight for kind, weight in KINDS[self._dialect].items() if kind not in barred}
+        kind = chance.choices(list(kinds), list(kinds.values()))[0]
+        barred |= {"prefixes"} if self._dialect == "redis" else set()  # Redis has only the `map` of a listener.
+        if kind in ("random", "bridge"):
+            return Node(kind, servers=(next(self._numbers),))
+        barred |= {"nearcache", "coalesce"} if kind in NAMING_TWICE else {"chunks"} if kind == "chunks" else set()
+        shares = [0] * self._child_count(kind)
+        for _ in range(routes - 1):
+            shares[0 if kind in WITH_SPARES or chance.random() < 0.3 else chance.randrange(len(shares))] += 1
+        node = Node(kind, tuple(self.node(share, barred) for share in shares), chance.choice(VARIANTS.get(kind, ("",))))
+        if kind == "nearcache" and self._dialect == "redis" and not node.has("bridge", *CHOOSING) and chance.random() < 0.4:
+            return replace(node, variant="tracked")
+        return replace(node, is_late=chance.random() < self._share_of_late(node))
+
+    def _child_count(self, kind: str) -> int:
+        if kind == "allmajority":
+            return 3
+        if kind in ("allsync", "allfirst", "allfastest", "failover", "zfailover"):
+            return self._chance.choice((2, 2, 2, 3))
+        return 2 if kind in {"prefixes", "hash", "warmup", "levels"} | REPLICATING | WITH_SPARES else 1
+
+    def _share_of_late(self, node: Node) -> float:
+        """A replica that is added later lacks the earlier writes, so only routes whose replies are the first child's are late."""
+        if node.kind == "warmup":
+            return 0.75
+        if node.kind == "readwrite":
+            return 0.5 if node.variant == "allfirst" or (node.variant, self._dialect) == ("allsync", "redis") else 0
+        return 0.15 if node.kind in ("allfirst", "split", "levels", "failover", "coalesce", "direct", "commands") else 0
