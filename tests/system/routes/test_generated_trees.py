@@ -59,7 +59,7 @@ def test_the_seeds_reach_every_route_and_event(plans):
 
 @pytest.mark.parametrize("written, kind, left", [
     ({"direct": {"child": "pool0"}}, "replicas differ", ["SET"]),
-    ({"readwrite": {"read": "pool1", "write": "pool0"}}, "a reply differs", ["SET", "GET"]),
+    ({"readwrite": {"read": "pool1", "write": "pool0"}}, "the reply to GET differs", ["SET", "GET"]),
     ({"error": {"text": "the error route refuses it"}}, "an everyday command is refused", ["SET"]),
 ])
 def test_a_wrong_route_fails_and_is_shrunk(stage, monkeypatch, written, kind, left):

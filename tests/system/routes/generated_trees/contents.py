@@ -8,7 +8,7 @@ from generated_trees.memcache_judge import MemcacheJudge
 from generated_trees.network import Failure
 from generated_trees.plan import Plan
 from generated_trees.redis_judge import KEY
-from generated_trees.redis_recipes import Transaction, keys_of
+from generated_trees.redis_recipes import KEYS, Transaction, keys_of
 from generated_trees.stage import REFERENCE, Stage
 from generated_trees.trees import REPLICATING, WITH_SPARES, Node
 
@@ -46,9 +46,11 @@ return found"""
 
 
 def check_contents(stage: Stage, plan: Plan, has_grown: bool):
+    """Returns a function for each `split` with `percent`. It checks the mirror's share once all keys have been written again."""
     reader = _Reader(stage, plan)
     held = reader.contents(plan.tree if has_grown else plan.tree.at_start(), "")
     reader.compare("the servers hold other data", "the routes' servers", reader.server(plan.protocol, REFERENCE, ""), held)
+    return reader.share_checks
 
 
 def _entangled_keys(plan: Plan) -> set:
@@ -70,7 +72,7 @@ class _Reader:
     """Contents map a database and the client's name of a key to an Item."""
 
     def __init__(self, stage: Stage, plan: Plan):
-        self._stage, self._plan = stage, plan
+        self._stage, self._plan, self.share_checks = stage, plan, []
 
     def server(self, protocol: str, number: int, prefix: str) -> dict:
         client = self._stage.client(protocol, number)
@@ -99,23 +101,29 @@ class _Reader:
         if node.kind == "chunks":
             return {key: Item(None, item.ttl) if key[1][-2] == "w" else item for key, item in first.items()}
         for other in others:
-            self._check_other_child(node, first, other)
+            self._check_other_child(node, prefix, first, other)
         return first
 
-    def _check_other_child(self, node: Node, first: dict, other: dict):
+    def _check_other_child(self, node: Node, prefix: str, first: dict, other: dict):
         if node.kind in WITH_SPARES:
             self.compare("a spare has data", node, {}, other)
         elif node.kind == "levels":
             copies = {key: Item(item.value, first[key].ttl if key in first else -1) for key, item in other.items()}
             self.compare("a cache has old data", node, {key: first[key] for key in other if key in first}, copies)
-        elif node.variant in ("percent", "keys"):
-            entangled = _entangled_keys(self._plan)
-            share = {key for key in first if (key in other if node.variant == "percent" else is_listed_for_mirror(key[1]))}
-            wanted, got = ({key: each[key] for key in keys if key[1] not in entangled}
-                           for each, keys in ((first, share), (other, other)))
-            self.compare("replicas differ", node, wanted, got)
+        elif node.variant == "keys":
+            self._compare_share(node, first, other, {key for key in first if is_listed_for_mirror(key[1]) and key[1] in KEYS})
+        elif node.variant == "percent":
+            def check_share():
+                names = {name for _, name in _Reader(self._stage, self._plan).contents(node.children[1], prefix)}
+                self._compare_share(node, first, other, {key for key in first if key in other or key[1] in names})
+            self.share_checks.append(check_share)
         else:
             self.compare("replicas differ", node, first, other)
+
+    def _compare_share(self, node: Node, first: dict, mirror: dict, share: set):
+        entangled = _entangled_keys(self._plan)
+        self.compare("a partial mirror differs", node, {key: first[key] for key in share if key[1] not in entangled},
+                     {key: item for key, item in mirror.items() if key[1] not in entangled})
 
     @staticmethod
     def _joined(node: Node, shards: list) -> dict:

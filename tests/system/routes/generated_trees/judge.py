@@ -4,7 +4,7 @@ import collections
 
 from generated_trees.files import TTL_LIMIT
 from generated_trees.network import Failure
-from generated_trees.refusals import EVERYDAY
+from generated_trees.refusals import EVERYDAY, EVERYDAY_ON_BRIDGES
 from generated_trees.trees import Node
 
 CLOCK_SECONDS = 150  # Two TTLs that differ by less are the same.
@@ -26,12 +26,13 @@ class Judge:
         self._counts["refused by " + refuser] += 1
         if refuser == "rate limit" and self._tree.is_throttled:
             return
-        if refuser == "rate limit" or (is_plain and name in EVERYDAY and not self._tree.has("bridge")):
+        if refuser == "rate limit" or (is_plain and name in (EVERYDAY_ON_BRIDGES if self._tree.has("bridge") else EVERYDAY)):
             raise Failure("an everyday command is refused", "%s gets %r" % (name, reply))
 
     @staticmethod
     def _differ(request, wanted, got) -> Failure:
-        return Failure("a reply differs", "%s\n  one server: %.700r\n  the routes: %.700r" % (show(request), wanted, got))
+        return Failure("the reply to %s differs" % show(request).split()[0].rstrip(";"),
+                       "%s\n  one server: %.700r\n  the routes: %.700r" % (show(request), wanted, got))
 
 
 def show(request) -> str:

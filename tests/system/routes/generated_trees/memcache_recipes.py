@@ -54,6 +54,8 @@ class MemcacheRequests:
     def fill(self) -> list:
         return [self.expand("set $K $flags 0|$ttl $data", key)[0] for key in self.keys() if self._chance.random() < 0.8]
 
+    start = fill
+
     def read(self, key: str) -> str:
         return "get " + key
 

@@ -96,7 +96,7 @@ class _Steps:
             kinds += [self._compare_and_swap] * 2
         elif not self._requests.is_limited and not plan.tree.is_throttled:
             kinds += [self._watch, self._watch, self._scan, self._wake, self._listen]
-        steps = [Send(0, tuple(self._requests.fill()))]
+        steps = [Send(0, tuple(self._requests.start()))]
         for place in range(8):
             self._client ^= chance.random() < 0.25
             if plan.tree.has_late_routes and place < 2:

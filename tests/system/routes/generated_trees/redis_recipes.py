@@ -148,6 +148,9 @@ def keys_of(letters, groups=GROUPS) -> list:
     return [group + letter + digit for group in groups for letter in letters for digit in "12"]
 
 
+KEYS = keys_of([*TYPES, "w"])  # These are the keys of both protocols.
+
+
 class RedisRequests:
     """Draws the requests of one plan, most of them for a few types of keys. `known` has the commands that the servers know."""
 
@@ -165,6 +168,11 @@ class RedisRequests:
         recipe_of = {letter: "SET $S $S=$v" if self._has_faults else TYPES[letter][0] for letter in self.letters}
         return [command for key in keys_of(self.letters, self.groups) if self._chance.random() < 0.8
                 for command in self.expand(recipe_of[key[-2]], key)]
+
+    def start(self) -> list:
+        """Many applications load their scripts when they start."""
+        has_scripts = not self.is_limited and self._chance.random() < 0.6
+        return [("SCRIPT", "LOAD", body) for body in SCRIPTS.values() if has_scripts] + self.fill()
 
     def read(self, key: str) -> tuple:
         return self.expand(TYPES[key[-2]][1], key)[0]

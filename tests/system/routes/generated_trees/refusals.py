@@ -11,9 +11,10 @@ REFUSALS = {
     "bridge": r"memcached has no |cannot be translated for memcached|bridge to Redis does not",
     "rate limit": r"rate limit",
 }
-# No tree may refuse these for one key in database 0, unless it has a bridge or a rate limit that is reached.
+# No tree may refuse these for one key in database 0, unless its rate limit is reached.
 EVERYDAY = {"get", "set", "del", "incr", "expire", "ttl", "exists", "hset", "hget", "hgetall", "lpush", "rpush", "lpop", "lrange",
             "sadd", "smembers", "zadd", "zrange", "eval", "delete", "add", "touch", "gets", "decr"}
+EVERYDAY_ON_BRIDGES = {"get", "set", "del", "delete"}
 _ANY = re.compile("|".join("(%s)" % pattern.replace("(", "(?:") for pattern in REFUSALS.values()))
 
 

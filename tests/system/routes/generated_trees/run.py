@@ -11,7 +11,7 @@ from generated_trees.memcache_judge import MemcacheJudge
 from generated_trees.network import Client, Error, Failure, Network, encode
 from generated_trees.plan import Listen, Plan, Scan, Send, Wake
 from generated_trees.redis_judge import RedisJudge, is_noscript
-from generated_trees.redis_recipes import BODIES, TYPES, keys_of
+from generated_trees.redis_recipes import BODIES, KEYS
 from generated_trees.refusals import refuser
 from generated_trees.stage import REFERENCE, Proxy, Stage, settle
 from generated_trees.trees import ANSWERING_EARLY
@@ -20,7 +20,6 @@ TIMEOUT_MS = 60_000
 FROZEN_TIMEOUT_MS = 20
 FROZEN_SECONDS = 0.05
 SCAN_PAGES_MAX = 500
-KEYS = keys_of([*TYPES, "w"])
 
 
 def file_of(plan: Plan, address, tree, version: int = 0, pools_version: int = 0) -> str:
@@ -49,6 +48,7 @@ class _Run:
         self._protocols = {number: other if node.kind == "bridge" else plan.protocol
                            for node in plan.tree.walk() for number in node.servers}
         self.steps_played = 0
+        self._may_be_busy = plan.tree.has(*ANSWERING_EARLY)  # Whether writes may be on their way when all replies have come.
         self._reloads, self._pool_reloads, self._last_client = 0, 0, 0
         self._proxy = self._port = self._judge = self._clients = None
 
@@ -102,18 +102,27 @@ class _Run:
         settle(self._network, [self._proxy.process, *(self._server(number).process for number in self._protocols)])
 
     def _turn_to(self, client):
-        """No route orders the requests of different clients, so a client begins when the replicas have the other's writes."""
-        if (client is None or client != self._last_client) and self._plan.tree.has(*ANSWERING_EARLY):
+        """No route orders the requests of different clients, so a client begins when the servers have the other's writes."""
+        if (client is None or client != self._last_client) and self._may_be_busy:
             self._settle()
+            self._may_be_busy = self._plan.tree.has(*ANSWERING_EARLY)
         self._last_client = client
 
     def _check_contents(self):
         try:
-            check_contents(self._stage, self._plan, self._reloads > 0)
+            share_checks = check_contents(self._stage, self._plan, self._reloads > 0)
         except Failure:
             self._network.poll(self._stage.patience / 100)  # A process that looks idle may be waiting for a timer.
             self._settle()
-            check_contents(self._stage, self._plan, self._reloads > 0)
+            share_checks = check_contents(self._stage, self._plan, self._reloads > 0)
+        if share_checks:
+            writes = [("SET", key, "0") if self._plan.protocol == "redis" else "set %s 0 0 1\r\n0" % key for key in KEYS]
+            self._clients[2].send("".join(map(self._judge.encode, writes)))
+            for request in writes:
+                self._receive(2, request)
+            self._settle()
+        for check_share in share_checks:
+            check_share()
 
     def _send(self, step: Send):
         self._turn_to(None if step.beside else step.client)
@@ -138,9 +147,7 @@ class _Run:
                     self._judge.judge(client, request, reply)
         if step.event.startswith("reload"):
             self._judge.forget_servers()
-        if step.requests and isinstance(step.requests[-1], str) and step.requests[-1].partition("\r")[0].endswith("noreply"):
-            self._judge.expect_in_step(self._clients[step.client])
-            self._settle()
+        self._may_be_busy |= any(isinstance(each, str) and " noreply" in each for each in step.requests + step.beside)
         for (client, requests), got in zip(batches[:2], replies):
             self._retry_scripts(client, [request for request, reply in zip(requests, got) if is_noscript(reply)])
 
