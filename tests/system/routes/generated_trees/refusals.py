@@ -21,4 +21,4 @@ _ANY = re.compile("|".join("(%s)" % pattern.replace("(", "(?:") for pattern in R
 def refuser(error: str) -> str:
     """Returns the key of REFUSALS that the error matches, or an empty text."""
     found = _ANY.search(error)
-    return list(REFUSALS)[found.lastindex - 1] if found else ""
+    return list(REFUSALS)[found.lastindex - 1] if found and "the write has run" not in error else ""
