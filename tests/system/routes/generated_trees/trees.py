@@ -80,7 +80,8 @@ class _Drawer:
             return Node("pool", servers=tuple(itertools.islice(self._numbers, 2 if chance.random() < 0.1 else 1)))
         kinds = {kind: weight for kind, weight in KINDS[self._dialect].items() if kind not in barred}
         kind = chance.choices(list(kinds), list(kinds.values()))[0]
-        barred |= {"prefixes"} if self._dialect == "redis" else set()  # Redis has only the `map` of a listener.
+        if self._dialect == "redis":  # Redis has only the `map` of a listener, and memcached cannot shorten a TTL.
+            barred |= {"prefixes", "bridge"} if kind == "ttl" else {"prefixes"}
         if kind in ("random", "bridge"):
             return Node(kind, servers=(next(self._numbers),))
         barred |= {"nearcache", "coalesce"} if kind in NAMING_TWICE else {"chunks"} if kind == "chunks" else set()
