@@ -146,6 +146,8 @@ class _Steps:
 
     def _watch(self) -> list:
         key, chance = self._key(), self._chance
+        if key[-2] == "p":  # PFCOUNT may write its cache, which ends a watch.
+            return self._one_by_one()
         steps = [self._send(self._pipeline(2, key)), self._send([("WATCH", key), self._requests.read(key)])]
         if chance.random() < 0.35:
             steps.append(Send(1 - self._client, self._pipeline(1, key, has_keys=True)))
