@@ -24,6 +24,10 @@ ErrorClass error_class_of(const request::RouteReply& reply) {
                                                             : ErrorClass::Connection;
 }
 
+Followers followers_of(RouteRun& run) {
+  return request::may_change(run.request()) ? Followers::None : Followers::Alike;
+}
+
 /// A declined Redis write, such as SET NX of a key that exists, has the reply of a miss, and a
 /// script may return one for any reason.
 bool may_miss(const request::RouteRequest& request) {
@@ -62,9 +66,9 @@ void FailoverRoute::start(RouteRun& run) {
     shuffle(run);
   }
   if (has_later_holders()) {
-    run.hold_until_settled();
+    run.hold_until_settled(followers_of(run));
   } else if (options_.shuffles || run.is_pinned()) {
-    run.hold(Followers::None);
+    run.hold(followers_of(run));
   }
   go_on(run);
 }
@@ -181,7 +185,7 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
 
 void ZoneFailoverRoute::start(RouteRun& run) {
   if (has_later_holders()) {
-    run.hold_until_settled();
+    run.hold_until_settled(followers_of(run));
   }
   run.enqueue(0);
   if (run.context().wait_for(0, std::nullopt)) {

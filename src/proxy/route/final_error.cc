@@ -7,11 +7,13 @@ namespace kvferry::route {
 bool is_final_error(const request::RouteReply& reply) {
   if (reply.failure()) {
     return reply.failure().kind == call::FailureKind::Overload ||
-           reply.failure() == call::not_sent(call::FailureKind::Rejected) ||
-           is_route_refusal(reply.bytes());
+           reply.failure() == call::not_sent(call::FailureKind::Rejected);
   }
   if (reply.type() != request::AnswerType::Error) {
     return false;
+  }
+  if (is_route_refusal(reply.bytes())) {
+    return true;
   }
   // A failure inside a downstream kvferry has the code ServerError, and so is not final.
   return (!reply.is_redis() || reply.code() == request::AnswerCode::Error) &&

@@ -5,6 +5,7 @@
 
 #include "core/base/instant.h"
 #include "core/base/number_text.h"
+#include "core/request/key_effect.h"
 #include "core/request/redis_answers.h"
 
 namespace kvferry::route {
@@ -72,19 +73,19 @@ const RouteChild& RandomRoute::draw() {
   return children()[(state_ >> 32U) % children().size()];
 }
 
-void RandomRoute::hold(Call& call) const {
+void RandomRoute::hold(Call& call, bool may_write) const {
   if (setup().order != nullptr) {
-    setup().order->hold_until_reply(call, Followers::None);
+    setup().order->hold_until_reply(call, may_write ? Followers::None : Followers::Alike);
   }
 }
 
 void RandomRoute::send(Call& call, const Request& request) {
-  hold(call);
+  hold(call, request::key_effect_of(request) == request::KeyEffect::Changes);
   pass(call, request, draw());
 }
 
 void RandomRoute::serve(Call& call, const request::RedisCommandOrBlock& ask) {
-  hold(call);
+  hold(call, request::may_write(ask.command()));
   pass(call, ask, (traits_of(ask) & first_only()) != 0 ? children().front() : draw());
 }
 

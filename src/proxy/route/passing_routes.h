@@ -58,7 +58,7 @@ class RandomRoute final : public NativeRoute {
  private:
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
   const RouteChild& draw();
-  void hold(call::Call& call) const;
+  void hold(call::Call& call, bool may_write) const;
 
   std::uint64_t state_;
 };

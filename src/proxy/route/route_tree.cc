@@ -90,7 +90,7 @@ class RouteTree::Entrance final : public call::Target {
  private:
   void hold(call::Call& call) const {
     if (holds_all_) {
-      tree_.order_.hold_until_reply(call, Followers::SameCommand);
+      tree_.order_.hold_until_reply(call, Followers::Alike);
     }
   }
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) {

@@ -8,6 +8,7 @@
 
 #include "core/base/check.h"
 #include "core/call/answerer.h"
+#include "core/request/key_effect.h"
 #include "core/request/null_answer.h"
 #include "core/request/redis_answers.h"
 
@@ -63,8 +64,8 @@ void RouteRun::hold(Followers followers) {
   }
 }
 
-void RouteRun::hold_until_settled() {
-  hold(Followers::None);
+void RouteRun::hold_until_settled(Followers followers) {
+  hold(followers);
   holds_until_settled_ = true;
 }
 
@@ -181,6 +182,10 @@ void RouteRun::answer(std::string_view bytes, ReplyCode code, ReplyOrigin origin
   // End the context first, because the answer may start other requests.
   const bool is_settled = context_.end();
   if (!is_settled) {
+    const request::RouteCommand* const command = request_.redis();
+    if (command != nullptr && route_.setup().order != nullptr && request::may_change(request_)) {
+      lagging_ = route_.setup().order->hold_lagging(call.origin.client, command->ask().version());
+    }
     route_.host().on_lingering();
     route_.host().hold();  // The run may settle during the answer.
   }
@@ -220,6 +225,7 @@ void RouteRun::free() {
   ++serial_;
   context_.reset();
   request_.reset();
+  lagging_.reset();
   holds_until_settled_ = false;
   end_hold();
   if (const std::shared_ptr<ChildPins> pins = std::move(pins_)) [[unlikely]] {

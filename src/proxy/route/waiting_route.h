@@ -77,7 +77,7 @@ class RouteRun final : private ContextHost {
   /// Holds the request until end_hold(), or until it is answered.
   void hold(Followers followers);
   /// Holds the request until its last sub-request is answered.
-  void hold_until_settled();
+  void hold_until_settled(Followers followers);
   void end_hold();
 
   // Each of these answers the client and ends the run, which must not be used afterwards.
@@ -128,6 +128,7 @@ class RouteRun final : private ContextHost {
   call::Call* call_ = nullptr;                           // Null once it is answered.
   std::shared_ptr<ChildPins> pins_;
   ClientOrder::Hold hold_;
+  ClientOrder::Hold lagging_;
   bool holds_until_settled_ = false;
   // The host accounts for the request's value and for the replies.
   std::size_t value_bytes_ = 0;

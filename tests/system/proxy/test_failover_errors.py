@@ -3,6 +3,7 @@
 import pytest
 
 from support.fake_backend import serve_gets
+from support.ports import free_port
 from support.process import wait_for
 from support.wire import storage, value_reply
 
@@ -36,18 +37,28 @@ def test_a_redis_client_sees_its_mistake_but_not_the_state_of_a_server(kvferry, 
     assert client.command("INCR", "k").startswith(b"-ERR value is not an integer")
     assert client.command("EVAL", "return redis.error_reply('SOLDOUT no seats')", 1, "k") == b"-SOLDOUT no seats\r\n"
     assert redis_wire(second.port).value("DBSIZE") == 0
-    assert redis_wire(first.port).value("CONFIG", "SET", "maxmemory", 1) == b"OK"
+    assert redis_wire(first.port).value("CONFIG", "SET", "replica-serve-stale-data", "no") == b"OK"
+    assert redis_wire(first.port).value("CONFIG", "SET", "replica-read-only", "no") == b"OK"
+    assert redis_wire(first.port).value("REPLICAOF", "127.0.0.1", free_port()) == b"OK"  # It answers MASTERDOWN.
     assert client.value("SET", "other", "1") == b"OK"
     assert redis_wire(second.port).value("GET", "other") == b"1"
 
 
-@pytest.mark.parametrize("child", ["{commands: {set: {error: {text: closed}}, get: a}}",
-                                   "{ratelim: {child: a, limit: 1, fillrate: 1, tickrate: 1h}}"])
-def test_a_configured_refusal_is_a_reason_to_fail_over(kvferry, redis_server, redis_wire, child):
+def test_an_error_route_is_a_reason_to_fail_over(kvferry, redis_server, redis_wire):
     first, second = redis_server(), redis_server()
-    client = redis_wire(kvferry(config("{failover: {children: [%s, b]}}" % child, "redis", first.port, second.port)).port())
+    route = "{failover: {children: [{commands: {set: {error: {text: closed}}, get: a}}, b]}}"
+    client = redis_wire(kvferry(config(route, "redis", first.port, second.port)).port())
     assert [client.value("SET", key, "1") for key in "xyz"] == [b"OK"] * 3
     assert redis_wire(second.port).value("GET", "z") == b"1"
+
+
+def test_only_reads_go_on_above_a_rate_limit(kvferry, redis_server, redis_wire):
+    first, second = redis_server(), redis_server()
+    route = "{failover: {children: [{ratelim: {child: a, limit: 1, fillrate: 1, tickrate: 1h}}, b]}}"
+    client = redis_wire(kvferry(config(route, "redis", first.port, second.port)).port())
+    assert redis_wire(second.port).value("SET", "k", "spare") == b"OK"
+    assert "rate limit" in str(client.value("SET", "k", "new"))
+    assert client.value("GET", "k") == b"spare"
 
 
 @pytest.mark.parametrize("route", FAILOVERS + ["{allfastest: {children: [a, b], miss: true}}"])

@@ -75,7 +75,7 @@ def test_a_key_that_cannot_be_copied_is_read_but_not_changed(routed):
     client = connect()
     assert b"cannot copy the key" in client.command("HSET", "h", "i", "3")
     assert client.value("HLEN", "h") == 2
-    assert b"do not serve blocking commands" in client.command("BLPOP", "l", "1")
+    assert b"route refuses 'blpop'" in client.command("BLPOP", "l", "1")
 
 
 def test_the_embedded_store_can_be_the_first_level(kvferry, redis_server, redis_wire):
@@ -113,7 +113,7 @@ def test_in_a_migration_keys_move_by_their_tags(routed):
     assert a.value("EXISTS", *keys) == b.value("EXISTS", *keys) == 0
 
 
-@pytest.mark.parametrize("route, reply", [("allfirst: {%s}", 0), ("allmajority: {%s}", 1), ("allsync: {reply: worst, %s}", 0)])
+@pytest.mark.parametrize("route, reply", [("allfirst: {%s}", 0), ("allmajority: {%s}", 0), ("allsync: {reply: worst, %s}", 0)])
 def test_the_reply_of_replicated_writes(routed, route, reply):
     connect, a, b, c = routed(route % "children: [a, b, c]")
     a.command("SET", "k", "old")

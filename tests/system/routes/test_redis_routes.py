@@ -118,7 +118,7 @@ def test_a_prefix_confines_listings_and_flushes(kvferry, redis_server, redis_wir
     assert set(client.value("KEYS", "*")) == scan_all(client) == {*menus, own.encode() + b"cart"}
     assert "syntax" in str(client.value("SCAN", 0, "MATCH"))
     for command in ("FLUSHDB", "FLUSHALL", "DBSIZE", "RANDOMKEY"):
-        assert re.search("outside the route's prefix|no route", str(client.value(command)))
+        assert re.search("rename route refuses .* UNLINK|no route", str(client.value(command)))
         replies = [client.value(*words) for words in (["MULTI"], ["GET", own + "cart"], [command], ["EXEC"])]
         assert isinstance(replies[-1], ReplyError), (command, replies)
     assert client.value("WATCH", own + "cart") == b"OK"
@@ -206,7 +206,7 @@ def test_commands_have_routes_of_their_own(kvferry, redis_server, redis_wire):
 # Several servers for one key.
 
 def test_failover_when_a_server_dies_under_load(kvferry, two, redis_wire):
-    """Misses are allowed, as the spare has other items; errors and wrong replies are not."""
+    """Misses are allowed, as the spare has other items. The only error is that of a write which may have run."""
     port = kvferry(config("default: {failover: {children: [a, b]}}", workers=2, a=two[:1], b=two[1:])).port()
     problems, rounds, is_ending = [], [0] * 4, threading.Event()
 
@@ -217,7 +217,7 @@ def test_failover_when_a_server_dies_under_load(kvferry, two, redis_wire):
                 client.send(b"".join(request("SET", key, key) + request("GET", key) for key in keys))
                 for key in keys:
                     stored, got = client.receive_reply(), client.receive_reply()
-                    if stored != b"+OK\r\n" or got not in (bulk(key), b"$-1\r\n"):
+                    if (stored != b"+OK\r\n" and b"it may have run" not in stored) or got not in (bulk(key), b"$-1\r\n"):
                         problems.append((stored, got))
                 rounds[number] += 1
 

@@ -203,3 +203,10 @@ def test_a_cas_changes_all_children_or_none(memcached_route, name):
     all_have(b"HD s4 f0\r\n")
     client.ask(b"md k C%d\r\n" % token(), b"HD\r\n")
     all_have(b"EN\r\n")
+
+
+def test_a_mirror_deletes_the_keys_of_a_write_that_it_cannot_run(redis_route):
+    routed = redis_route("{split: {child_a: a, child_b: {levels: {l1: c, l2: b, ttl: 9}}}}")
+    assert pipeline(routed.client, "SET sorted old", "RPUSH l 1", "SORT l BY w* STORE sorted")[-1] == 1
+    wait_for(lambda: contents(routed.direct("b")) == {"l": [b"1"]}, 5, "the mirror has no outdated key")
+    assert "route refuses" in str(routed.client.value("FLUSHDB"))

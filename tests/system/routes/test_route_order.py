@@ -89,7 +89,8 @@ def test_a_client_reads_its_own_delete(memcached_route, cache):
 
 @pytest.mark.parametrize("route, command", [
     ("{failover: {children: [a, b]}}", "RPUSH l x"), ("{split: {child_a: a, child_b: b}}", "RPUSH l x"),
-    ("{allsync: {children: [a, b]}}", "XADD s * f v"), ("{readwrite: {read: b, write: a}}", "INCR n"), (WARMUP, "GET k")])
+    ("{allsync: {children: [a, b]}}", "XADD s * f v"), ("{readwrite: {read: b, write: a}}", "INCR n"), 
+    ("{failover: {children: [a], shuffle: true}}", "GET k")])
 def test_a_pipeline_that_needs_no_order_reaches_its_server_at_once(redis_route, route, command):
     routed = redis_route(route)
     direct = routed.direct("a")
@@ -111,3 +112,18 @@ def test_a_frozen_mirror_delays_no_request(redis_route):
     assert pipeline(routed.client, *["SADD e x", "SPOP e", "INCR n"] * 50, "DBSIZE")[-3:] == [b"x", 50, 1]
     routed.servers["b"].thaw()
     wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+@pytest.mark.parametrize("later", [["MULTI", "SELECT 1", "APPEND k y", "EXEC"], ["FLUSHALL", "SELECT 1", "SET k y"],
+                                   ["SELECT 1", "HELLO 3", "APPEND k y"]])
+def test_another_connection_to_a_lagging_mirror_overtakes_nothing(redis_route, later):
+    routed = redis_route("{allfirst: {children: [a, b]}}")
+    routed.servers["b"].freeze()
+    pipeline(routed.client, "SELECT 1", *[("SET", "filler", "x" * 4000)] * 100, "SET k x", "SELECT 0")
+    send_all(routed.client, *later, "GET k")
+    routed.connect().value("PING")
+    routed.servers["b"].thaw()
+    wanted = [value_of(routed.client.receive_reply()) for _ in range(len(later) + 1)][-1]
+    mirror = routed.direct("b")
+    wait_for(lambda: pipeline(mirror, "SELECT 1", "GET k")[1] == wanted, 5, "the mirror has the last value")
+    assert wanted.endswith(b"y")

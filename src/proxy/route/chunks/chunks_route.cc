@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/base/number_text.h"
 #include "proxy/route/chunks/chunk_lines.h"
 
 namespace kvferry::route {
@@ -99,8 +100,10 @@ void ChunksRoute::answer_without_added_flags(RouteRun& run) {
   // Answering may start another request, which must not find the buffer in use.
   std::string answer = std::exchange(spare_answer_, {});
   const request::RouteReply& reply = run.context().reply(0);
-  append_shown_line(run.request(), reply,
-                    {.client_flags = item_flags(reply), .value_bytes = reply.value_bytes()},
+  const std::size_t bytes = reply.has_value()
+                                ? reply.value_bytes()
+                                : base::leading_number<std::size_t>(reply.find_flag('s').text);
+  append_shown_line(run.request(), reply, {.client_flags = item_flags(reply), .value_bytes = bytes},
                     answer);
   if (wants_value(run.request())) {
     answer.append(reply.value_with_end());

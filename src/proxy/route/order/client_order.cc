@@ -6,7 +6,6 @@
 #include "core/protocol/memcache/effect.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/block_requests.h"
-#include "core/protocol/redis_commands/key_spec.h"
 #include "core/request/key_effect.h"
 #include "proxy/placement/mcrouter_hash.h"
 #include "proxy/route/order/pin_target.h"
@@ -20,6 +19,9 @@ using request::RedisCommandOrBlock;
 
 /// Spreads client ids over all bits. It is 2^64 divided by the golden ratio.
 constexpr std::uint64_t kClientSpread = 0x9e3779b97f4a7c15;
+
+/// A client's lagging writes stand in the line of a key with this hash.
+constexpr std::uint64_t kLaggingHash = 1;
 
 void deliver(call::Call& call, const memcache::Request& request, call::Target& target) {
   target.send(call, request);
@@ -109,12 +111,15 @@ template <typename Request>
 template <typename Request>
 void ClientOrder::admit(call::Call& call, const Request& request, const Next& next,
                         bool is_pinned) {
-  if (end_of(call.origin.client * kClientSpread) == nullptr) {
+  const call::ClientId client = call.origin.client;
+  const bool awaits_lagging = may_overtake_lagging(client, request);
+  if (!awaits_lagging && end_of(client * kClientSpread) == nullptr) {
     pass_on(call, request, *next, nullptr, is_pinned);
     return;
   }
   Turn& turn = turns_.take_or_make(*this);
-  join_lines(turn, call.origin.client, request, is_pinned);
+  turn.awaits_lagging = awaits_lagging;
+  join_lines(turn, client, request, is_pinned || awaits_lagging);
   if (may_go(turn)) {
     pass_on(call, request, *next, &turn, is_pinned);
     return;
@@ -167,6 +172,27 @@ void ClientOrder::hold_until_reply(call::Call& call, Followers followers) {
   }
 }
 
+ClientOrder::Hold ClientOrder::hold_lagging(call::ClientId client, resp::Version version) {
+  const std::uint64_t line = (client * kClientSpread) ^ kLaggingHash;
+  const Place* const known = end_of(line);
+  Turn& turn = known != nullptr ? *known->turn : turns_.take_or_make(*this);
+  if (known == nullptr) {
+    turn.places.push_back({.line = line, .turn = &turn});
+    replace_end(line, nullptr, turn.places.data());
+    turn.is_sent = true;
+    turn.lagging = version;
+    ++lined_up_;
+  }
+  ++turn.holds;
+  return Hold(&turn);
+}
+
+bool ClientOrder::may_overtake_lagging(call::ClientId client, const RedisCommandOrBlock& ask) {
+  const Place* const lagging = end_of((client * kClientSpread) ^ kLaggingHash);
+  return (traits_of(ask) & kCrossingTraits) != 0 ||
+         (lagging != nullptr && lagging->turn->lagging != ask.version());
+}
+
 void ClientOrder::Releaser::operator()(Turn* turn) const {
   if (--turn->holds == 0 && turn->is_sent) {
     turn->order.end(*turn);
@@ -194,16 +220,16 @@ bool ClientOrder::add_keys(Turn& turn, const memcache::Request& request) {
 
 bool ClientOrder::add_keys(Turn& turn, const redis::Request& request) {
   using enum RequestTrait;
-  constexpr RequestTraits kKeyless = bit_of(HiddenKeys) | bit_of(Listing) | bit_of(Census) |
-                                     bit_of(Flush) | bit_of(Channel) | bit_of(NoKey);
+  constexpr RequestTraits kKeyless = kCrossingTraits | bit_of(HiddenKeys) | bit_of(Listing) |
+                                     bit_of(Census) | bit_of(Channel) | bit_of(NoKey);
   redis::find_keys(request.command, request.args, keys_);
   if ((traits_of(request) & kKeyless) != 0 || turn.places.size() + keys_.size() > kOrderedKeysMax) {
     return false;
   }
   const bool may_write = request::may_write(request.command);
   for (const redis::KeyPlace& key : keys_.all()) {
-    turn.places.push_back({.line = store::hash_of(request.args[key.index]),
-                           .is_written = may_write && (key.access & redis::kAccessRo) == 0});
+    turn.places.push_back(
+        {.line = store::hash_of(request.args[key.index]), .is_written = may_write});
   }
   return true;
 }
@@ -265,17 +291,18 @@ void ClientOrder::replace_end(std::uint64_t line, Place* old_end, Place* new_end
 
 bool ClientOrder::may_go(const Turn& turn) {
   if (turn.is_keyless()) {
-    return turn.places.front().before == nullptr;
+    const Place& own = turn.places.front();
+    return own.before == nullptr &&
+           (!turn.awaits_lagging || end_of(own.line ^ kLaggingHash) == nullptr);
   }
   const auto is_clear = [&turn](const Place& place) {
     if (place.before == nullptr) {
       return true;
     }
     const Turn& earlier = *place.before->turn;
-    const bool follows =
-        earlier.followers == Followers::SameCommand && earlier.command == turn.command;
-    return earlier.is_sent && place.before->is_written == place.is_written &&
-           (!place.is_written || follows);
+    return earlier.is_sent && earlier.followers == Followers::Alike &&
+           place.before->is_written == place.is_written &&
+           (!place.is_written || earlier.command == turn.command);
   };
   return !turn.is_behind_keyless &&
          std::all_of(turn.places.begin() + 1, turn.places.end(), is_clear);
@@ -310,9 +337,17 @@ void ClientOrder::end(Turn& turn) {
     }
     recheck(place.after);
   }
+  if (std::exchange(turn.lagging, std::nullopt)) {
+    const Place* first = end_of(turn.places.front().line ^ kLaggingHash);
+    while (first != nullptr && first->before != nullptr) {
+      first = first->before;
+    }
+    recheck(first);
+  }
+  turn.awaits_lagging = false;
   lined_up_ -= turn.places.empty() ? 0U : 1U;
   turn.places.clear();
-  turn.followers = Followers::SameCommand;
+  turn.followers = Followers::Alike;
   turn.is_sent = false;
   turns_.put_back(turn);
 }

@@ -3,7 +3,7 @@
 //
 // A pool keeps the order of what it is sent, so most requests pass straight through. A route that
 // may send a sub-request later takes a Hold on the request that is passing, and the client's
-// conflicting requests then wait until that hold ends. Two reads do not conflict.
+// conflicting requests then wait until that hold ends.
 //
 //   send() --no conflict--> next target --no hold--> done
 //      \--> waiting --------/          \--> held --the last hold ends--> done
@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -33,9 +34,11 @@ namespace kvferry::route {
 /// A request with more keys than this is ordered like one without a key.
 inline constexpr std::size_t kOrderedKeysMax = 256;
 
-/// Which later writes of its keys may pass while a write is held.
+/// Which later requests for its keys may pass while a request is held.
 enum class Followers : std::uint8_t {
-  SameCommand,  // They take the same steps through the same pools, and so stay behind it.
+  /// Reads may follow a read. A write may follow one with the same command, which takes the same
+  /// steps through the same pools.
+  Alike,
   None,
 };
 
@@ -69,6 +72,11 @@ class ClientOrder {
   /// Holds that request until `call`, which belongs to it, is answered.
   void hold_until_reply(call::Call& call, Followers followers);
 
+  /// Notes that a child has yet to run a Redis write that its client has been answered for. A pool
+  /// has a connection for each database and RESP version, so a request that reaches another
+  /// database or has another version waits until all such holds of the client have ended.
+  Hold hold_lagging(call::ClientId client, resp::Version version);
+
   /// Sends the requests whose turn has come. The event loop calls this.
   void send_due();
 
@@ -91,10 +99,12 @@ class ClientOrder {
     std::vector<Place> places;  // The first is in the client's line. Empty until it joins them.
     std::uint32_t command = 0;
     std::uint32_t holds = 0;
-    Followers followers = Followers::SameCommand;
+    Followers followers = Followers::Alike;
     bool is_sent = false;  // The next target has returned from taking the request.
     bool is_due = false;   // It is in `due_`.
     bool is_behind_keyless = false;
+    bool awaits_lagging = false;
+    std::optional<resp::Version> lagging;  // Set if it stands for its client's lagging writes.
     // These are set while it waits.
     call::Call* call = nullptr;
     Next next;
@@ -125,7 +135,12 @@ class ClientOrder {
   Place* end_of(std::uint64_t line);
   void replace_end(std::uint64_t line, Place* old_end, Place* new_end);
 
-  static bool may_go(const Turn& turn);
+  static bool may_overtake_lagging(call::ClientId /*client*/,
+                                   const memcache::Request& /*request*/) {
+    return false;
+  }
+  bool may_overtake_lagging(call::ClientId client, const request::RedisCommandOrBlock& ask);
+  bool may_go(const Turn& turn);
   void on_sent(Turn& turn);
   void end(Turn& turn);
   void recheck(const Place* place);

@@ -27,11 +27,9 @@ class BlockWriter {
   }
 
   /// Moves the commands, of which there must be one, to `out`. Several become a transaction, and so
-  /// does a single one if `like` is a transaction.
-  void move_to(request::RouteCommand& out, const request::RedisCommandOrBlock& like) {
-    // `like` may be a view of `out`.
-    const request::RedisSession session = like.session();
-    const bool is_block = like.is_block() || commands_.size() > 1;
+  /// does a single one with `is_block`.
+  void move_to(request::RouteCommand& out, const request::RedisSession& session, bool is_block) {
+    is_block = is_block || commands_.size() > 1;
     const redis::Block block{.commands = commands_, .bytes = bytes_};
     request::RouteCommand whole;
     request::RouteCommand only;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_errors.h"
@@ -11,6 +12,7 @@
 #include "core/protocol/redis_commands/stream_options.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/words.h"
+#include "core/request/each_request.h"
 #include "proxy/route/replicas/recorded_script.h"
 
 namespace kvferry::route {
@@ -59,11 +61,7 @@ std::string_view find_effect_obstacle(const redis::Request& request) {
 }
 
 void RedisCopy::add(const request::RedisCommandOrBlock& ask) {
-  if (ask.request != nullptr) {
-    add(ask.command(), ask.request->args);
-    return;
-  }
-  redis::for_each_request(*ask.block, [this](const redis::Request& request) {
+  request::for_each_request(ask, [this](const redis::Request& request) {
     add(request.command, request.args);
     return true;
   });
@@ -82,22 +80,44 @@ void RedisCopy::add(const redis::Command& command, Words words) {
   }
 }
 
+void RedisCopy::append_written_keys(const redis::Command& command, Words words, Texts& out) {
+  redis::find_keys(command, words, keys_);
+  for (const redis::KeyPlace& key : keys_.all()) {
+    if (redis::may_change_data(command) && (key.access & redis::kAccessRo) == 0 &&
+        share_.covers(words[key.index])) {
+      out.push_back(words[key.index]);
+    }
+  }
+}
+
 /// The mirror cannot compute a result from keys that it lacks, so it deletes the key that would
 /// receive that result.
 void RedisCopy::add_covered_part(const redis::Command& command, Words words) {
   const auto step = static_cast<std::size_t>(command.key_step);
-  const bool is_split =
-      command.routing == redis::Routing::SplitKeys && step != 0 && (words.size() - 1) % step == 0;
-  Texts part = {is_split ? words[0] : "DEL"};
-  for (const redis::KeyPlace& key : keys_.all()) {
-    const bool is_written = redis::may_change_data(command) && (key.access & redis::kAccessRo) == 0;
-    if (share_.covers(words[key.index]) && (is_split || is_written)) {
-      const Words own = words.subspan(key.index, is_split ? step : 1);
+  Texts part = {words[0]};
+  if (command.routing == redis::Routing::SplitKeys && step != 0) {
+    for (std::size_t at = 1; (words.size() - 1) % step == 0 && at < words.size(); at += step) {
+      const Words own = words.subspan(at, share_.covers(words[at]) ? step : 0);
       part.insert(part.end(), own.begin(), own.end());
     }
+  } else {
+    part = {"DEL"};
+    append_written_keys(command, words, part);
   }
   if (part.size() > 1) {
     writer_.add(part);
+  }
+}
+
+void RedisCopy::add_deletion(const request::RedisCommandOrBlock& ask) {
+  Texts deletion = {"DEL"};
+  request::for_each_request(ask, [&](const redis::Request& request) {
+    append_written_keys(request.command, request.args, deletion);
+    return true;
+  });
+  if (deletion.size() > 1) {
+    writer_.add(deletion);
+    is_deletion_ = true;
   }
 }
 
@@ -105,7 +125,7 @@ bool RedisCopy::move_to(request::RouteCommand& out, const request::RedisCommandO
   if (writer_.is_empty()) {
     return false;
   }
-  writer_.move_to(out, ask);
+  writer_.move_to(out, ask.session(), !std::exchange(is_deletion_, false) && ask.is_block());
   return true;
 }
 

@@ -29,6 +29,8 @@ class RedisCopy {
   void add(const request::RedisCommandOrBlock& ask);
   /// Adds the effect of `ask`, to which the first child has given `reply`.
   void add_effect(const request::RedisCommandOrBlock& ask, std::string_view reply);
+  /// Adds the deletion of the keys that `ask` writes, as one command.
+  void add_deletion(const request::RedisCommandOrBlock& ask);
   /// Makes `out` the copy of `ask`. Returns false if there is nothing to send.
   bool move_to(request::RouteCommand& out, const request::RedisCommandOrBlock& ask);
 
@@ -38,6 +40,8 @@ class RedisCopy {
   void add(const redis::Command& command, Words words);
   void add(Words words) { add(*redis::resolve(words).command, words); }
   void add(std::initializer_list<std::string_view> words) { add(Words(words)); }
+  void append_written_keys(const redis::Command& command, Words words,
+                           std::vector<std::string_view>& out);
   void add_covered_part(const redis::Command& command, Words words);
   void add_effect(const redis::Command& command, Words words, std::string_view reply);
   void add_script_calls(std::string_view reply);
@@ -49,6 +53,7 @@ class RedisCopy {
 
   const KeyShare& share_;
   BlockWriter writer_;
+  bool is_deletion_ = false;  // The command in `writer_` may span servers, so it is no transaction.
   redis::KeyPlaces keys_;
 };
 

@@ -7,6 +7,7 @@
 #include "core/call/server_errors.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/request/each_request.h"
 #include "core/request/key_effect.h"
 #include "proxy/route/final_error.h"
 #include "proxy/route/replicas/script_calls.h"
@@ -18,8 +19,9 @@ using request::RedisCommandOrBlock;
 
 /// The values of RouteRun::tries.
 enum Stage : std::uint8_t { kUnled, kAwaitsFirst, kAwaitsQuorum };
-/// The value of RouteRun::mark for a request with a recorded script.
-constexpr std::uint64_t kRecorded = 1;
+/// The bits of RouteRun::mark.
+constexpr std::uint64_t kRecorded = 1;     // The request has a recorded script.
+constexpr std::uint64_t kSkipsMirror = 2;  // See find_obstacle().
 
 std::uint32_t count_ok(RouteRun& run) {
   std::uint32_t count = 0;
@@ -34,6 +36,29 @@ bool has_first_decided(RouteRun& run) {
   const request::RouteReply& reply = run.context().reply(0);
   return run.context().is_complete(0) &&
          (reply.failure() ? is_final_error(reply) : !call::is_server_closed_error(reply.bytes()));
+}
+
+/// A child that would accept a command into a transaction has all its keys on one server.
+std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock& ask,
+                             RequestTraits traits) {
+  call::BlockPlace place;
+  std::string error;
+  const auto joins = [&](const redis::Request& request) {
+    error = child.target->join(request, place);
+    return error.empty();
+  };
+  if (!child.serves_redis()) {
+    return error;
+  }
+  if (ask.request == nullptr) {
+    redis::for_each_request(*ask.block, joins);
+  } else if (child.has_bridge || ask.command().key_rule == redis::KeyRule::None ||
+             (traits & bit_of(RequestTrait::HiddenKeys)) != 0) {
+    error = child.target->explain(*ask.request).error;
+  } else {
+    joins(*ask.request);
+  }
+  return error;
 }
 
 /// Makes `out` the write that a successful `conditional` with a CAS value has amounted to.
@@ -69,7 +94,8 @@ ReplicatingRoute::ReplicatingRoute(const RouteSetup& setup, Replication replicat
 call::Explanation ReplicatingRoute::explain(const redis::Request& request) {
   call::Explanation told = NativeRoute::explain(request);
   if (told.error.empty() && request::may_write(request.command)) {
-    told.error = find_obstacle(RedisCommandOrBlock(request), traits_of(request));
+    bool skips_mirror = false;
+    told.error = find_obstacle(RedisCommandOrBlock(request), traits_of(request), skips_mirror);
   }
   return told;
 }
@@ -123,7 +149,8 @@ void ReplicatingRoute::start_memcache(RouteRun& run) {
       request.command() == memcache::Command::Cas ||
       (request.command() != memcache::Command::Mg && request.find_flag('C').is_found);
   if (is_conditional && is_copied(request)) {
-    send_special(run, Followers::None);
+    has_later_holders() ? run.hold_until_settled(Followers::None) : run.hold(Followers::None);
+    send_special(run);
   } else {
     send_plain(run);
   }
@@ -145,25 +172,31 @@ void ReplicatingRoute::start_redis(RouteRun& run, request::RouteCommand& command
     }
     run.mark = prepare_scripts(command, *setup().scripts) ? kRecorded : 0;
   }
-  std::string error = may_write ? find_obstacle(command.ask(), traits) : std::string();
-  if (run.mark == kRecorded && children().front().renames_keys) {
+  const bool is_recorded = run.mark == kRecorded;
+  bool skips_mirror = false;
+  std::string error = may_write ? find_obstacle(command.ask(), traits, skips_mirror) : "";
+  run.mark |= skips_mirror ? kSkipsMirror : 0;
+  if (is_recorded && children().front().renames_keys) {
     error = refusal_text(row(), command.name(),
                          "the script uses chance or the clock, and the first child renames its "
                          "keys; put the rename route above this one");
   }
   if (!error.empty()) {
     run.refuse(error);
-  } else if (run.is_pinned() || run.mark == kRecorded ||
-             (traits & bit_of(RequestTrait::Chance)) != 0) {
-    const bool is_alike = !command.is_block() && run.mark != kRecorded;
-    send_special(run, is_alike ? Followers::SameCommand : Followers::None);
-  } else {
-    send_plain(run);
+    return;
   }
+  const bool is_special =
+      run.is_pinned() || run.mark != 0 || (traits & bit_of(RequestTrait::Chance)) != 0;
+  if ((traits & kCrossingTraits) != 0 || (is_special && has_later_holders())) {
+    run.hold_until_settled(Followers::None);
+  } else if (is_special) {
+    run.hold(command.is_block() || run.mark != 0 ? Followers::None : Followers::Alike);
+  }
+  is_special ? send_special(run) : send_plain(run);
 }
 
-std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask,
-                                            RequestTraits traits) const {
+std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask, RequestTraits traits,
+                                            bool& skips_mirror) const {
   std::string error;
   const auto has_effect = [&](const redis::Request& request) {
     if (const std::string_view reason = find_effect_obstacle(request); !reason.empty()) {
@@ -172,47 +205,23 @@ std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask,
     return error.empty();
   };
   if ((traits & bit_of(RequestTrait::Chance)) != 0) {
-    static_cast<void>(ask.request != nullptr ? has_effect(*ask.request)
-                                             : redis::for_each_request(*ask.block, has_effect));
+    request::for_each_request(ask, has_effect);
   }
   const redis::Routing routing = ask.command().routing;
   if (traits == 0 && !has_bridge_ &&
       (routing == redis::Routing::SingleKey || routing == redis::Routing::SplitKeys)) [[likely]] {
     return error;
   }
-  const std::size_t count = replication_.is_best_effort ? 1 : children().size();
-  for (std::size_t i = 0; i < count && error.empty(); ++i) {
-    // The other children get a blocking pop as its effect, which has only one of its keys.
-    if (i == 0 || routing != redis::Routing::Blocked ||
-        (traits & bit_of(RequestTrait::NamesKeys)) == 0) {
-      error = find_child_error(children()[i], ask, traits);
-    }
+  // The other children get a blocking pop as its effect, which has only one of its keys.
+  const bool is_pop =
+      routing == redis::Routing::Blocked && (traits & bit_of(RequestTrait::NamesKeys)) != 0;
+  std::size_t asked = 0;
+  while (error.empty() && asked < (is_pop ? 1 : children().size())) {
+    error = find_child_error(children()[asked++], ask, traits);
   }
-  return error;
-}
-
-/// A child that would accept a command into a transaction has all its keys on one server.
-std::string ReplicatingRoute::find_child_error(const RouteChild& child,
-                                               const RedisCommandOrBlock& ask,
-                                               RequestTraits traits) const {
-  call::BlockPlace place;
-  std::string error;
-  const auto joins = [&](const redis::Request& request) {
-    error = child.target->join(request, place);
-    return error.empty();
-  };
-  if (!child.serves_redis()) {
-    return error;
-  }
-  if (ask.request == nullptr) {
-    redis::for_each_request(*ask.block, joins);
-  } else if (child.has_bridge || ask.command().key_rule == redis::KeyRule::None ||
-             (traits & bit_of(RequestTrait::HiddenKeys)) != 0) {
-    error = child.target->explain(*ask.request).error;
-  } else {
-    joins(*ask.request);
-  }
-  return error;
+  skips_mirror =
+      replication_.is_mirror && !error.empty() && asked > 1 && (traits & kCrossingTraits) == 0;
+  return skips_mirror ? std::string() : error;
 }
 
 void ReplicatingRoute::enqueue_others(RouteRun& run, request::RouteRequest& request) const {
@@ -238,12 +247,7 @@ void ReplicatingRoute::send_plain(RouteRun& run) {
   confirm(run);
 }
 
-void ReplicatingRoute::send_special(RouteRun& run, Followers followers) {
-  if (has_later_holders()) {
-    run.hold_until_settled();
-  } else {
-    run.hold(followers);
-  }
+void ReplicatingRoute::send_special(RouteRun& run) {
   run.tries = kAwaitsFirst;
   run.enqueue(0);
   if (run.context().wait_for(0, std::nullopt)) {
@@ -256,7 +260,9 @@ void ReplicatingRoute::send_effect(RouteRun& run) {
   request::RouteRequest& effect = run.side_request();
   bool has_effect = false;
   if (const request::RouteCommand* const command = run.request().redis()) {
-    if (reply.is_ok()) {
+    if ((run.mark & kSkipsMirror) != 0) {
+      copy_.add_deletion(command->ask());
+    } else if (reply.is_ok()) {
       copy_.add_effect(command->ask(), reply.bytes());
     }
     has_effect = copy_.move_to(effect.begin_command(), command->ask());
@@ -323,6 +329,9 @@ std::uint32_t ReplicatingRoute::choose_reply(RouteRun& run) const {
   Context& context = run.context();
   const bool is_reached = is_confirmed(run);
   const bool may_change = request::may_change(run.request());
+  // Only the first child has the subscribers.
+  const bool is_worst_wanted =
+      replication_.returns_worst && (traits_of(run.request()) & bit_of(RequestTrait::Channel)) == 0;
   std::uint32_t chosen = 0;
   for (std::uint32_t i = 1; i < run.child_count() && quorum_of(run) != Quorum::First; ++i) {
     if (!run.is_ok(0)) {
@@ -334,7 +343,7 @@ std::uint32_t ReplicatingRoute::choose_reply(RouteRun& run) const {
       if (!run.is_ok(i) && (may_change || !is_final_error(context.reply(i)))) {
         return i;
       }
-      if (replication_.returns_worst && severity_of(context.reply(i)) == Severity::Negative) {
+      if (is_worst_wanted && severity_of(context.reply(i)) == Severity::Negative) {
         chosen = i;
       }
     }
@@ -357,7 +366,7 @@ void ReplicatingRoute::answer(RouteRun& run) const {
                                 reply.bytes().substr(1)),
                     memcache::ReplyCode::ServerError,
                     call::outcome_unknown(call::FailureKind::Rejected));
-  } else if (command != nullptr && child == 0 && run.mark == kRecorded && run.is_ok(0)) {
+  } else if (command != nullptr && child == 0 && (run.mark & kRecorded) != 0 && run.is_ok(0)) {
     const std::string text = without_recordings(command->ask(), reply.bytes());
     run.answer_text(text, call::redis_reply_code(text[0], text[1]));
   } else {

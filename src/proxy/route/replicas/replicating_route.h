@@ -38,7 +38,8 @@ struct Replication {
   bool returns_worst = false;  // A miss or a declined write takes precedence over a success.
   KeyShare share{};
   bool writes_only = false;
-  bool is_best_effort = false;  // What the other children refuse is served all the same.
+  bool is_mirror =
+      false;  // If the second child refuses a write, it deletes the written keys instead.
 };
 
 enum class Severity : std::uint8_t { Success, Negative, Error };
@@ -66,12 +67,12 @@ class ReplicatingRoute : public WaitingRoute {
 
   void start_memcache(RouteRun& run);
   void start_redis(RouteRun& run, request::RouteCommand& command, RequestTraits traits);
-  /// Returns the error for a write that would run on only some children, or an empty text.
-  std::string find_obstacle(const request::RedisCommandOrBlock& ask, RequestTraits traits) const;
-  std::string find_child_error(const RouteChild& child, const request::RedisCommandOrBlock& ask,
-                               RequestTraits traits) const;
+  /// Returns the error for a write that would run on only some children, or an empty text. Sets
+  /// `skips_mirror` if it is the mirror that cannot run the write, and can delete its keys instead.
+  std::string find_obstacle(const request::RedisCommandOrBlock& ask, RequestTraits traits,
+                            bool& skips_mirror) const;
   void send_plain(RouteRun& run);
-  void send_special(RouteRun& run, Followers followers);
+  void send_special(RouteRun& run);
   void send_effect(RouteRun& run);
   void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
   void confirm(RouteRun& run);

@@ -71,10 +71,10 @@ class AllAsyncRoute final : public ReplicatingRoute {
 class SplitRoute final : public ReplicatingRoute {
  public:
   explicit SplitRoute(const RouteSetup& setup, const SplitOptions& options = {},
-                      bool is_best_effort = true)
+                      bool is_mirror = true)
       : ReplicatingRoute(setup, {.share = {.percent = options.percent, .sample = options.sample},
                                  .writes_only = options.writes_only,
-                                 .is_best_effort = is_best_effort}) {}
+                                 .is_mirror = is_mirror}) {}
 
  private:
   void start_unled(RouteRun& run) override;

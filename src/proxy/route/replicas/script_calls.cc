@@ -9,6 +9,7 @@
 #include "core/protocol/redis_commands/script_notes.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/reply_writer.h"
+#include "core/request/each_request.h"
 #include "proxy/route/replicas/block_writer.h"
 #include "proxy/route/replicas/recorded_script.h"
 
@@ -63,16 +64,11 @@ bool prepare_scripts(request::RouteCommand& command, redis::ScriptCache& scripts
   const request::RedisCommandOrBlock ask = command.ask();
   BlockWriter writer;
   bool is_recorded = false;
-  const auto add = [&](const redis::Request& request) {
+  request::for_each_request(ask, [&](const redis::Request& request) {
     is_recorded = add_prepared(request, scripts, writer) || is_recorded;
     return true;
-  };
-  if (ask.request != nullptr) {
-    add(*ask.request);
-  } else {
-    redis::for_each_request(*ask.block, add);
-  }
-  writer.move_to(command, ask);
+  });
+  writer.move_to(command, ask.session(), ask.is_block());
   return is_recorded;
 }
 

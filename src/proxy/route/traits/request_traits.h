@@ -39,6 +39,10 @@ constexpr RequestTraits bit_of(RequestTrait trait) noexcept {
   return RequestTraits{1} << static_cast<unsigned>(trait);
 }
 
+/// A request with one of these may reach other databases than its connection's.
+inline constexpr RequestTraits kCrossingTraits =
+    bit_of(RequestTrait::OtherDatabase) | bit_of(RequestTrait::Flush);
+
 /// The result lacks Blocks and Watch, because a session asks for a pin for those requests.
 RequestTraits traits_of(const redis::Request& request) noexcept;
 /// A transaction has the traits of all its commands.

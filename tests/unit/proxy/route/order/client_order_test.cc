@@ -73,6 +73,7 @@ TEST_F(ClientOrderTest, OnlyTheSameKeyOfTheSameClientWaits) {
 }
 
 TEST_F(ClientOrderTest, ReadsRunTogetherBetweenWrites) {
+  holding_->followers = Followers::Alike;
   for (const char* const text : {"get k", "strlen k", "del k k", "get k", "mget k l"}) {
     send(text);
   }
@@ -84,7 +85,7 @@ TEST_F(ClientOrderTest, ReadsRunTogetherBetweenWrites) {
 }
 
 TEST_F(ClientOrderTest, TheSameCommandFollowsWhereTheHoldAllowsIt) {
-  holding_->followers = Followers::SameCommand;
+  holding_->followers = Followers::Alike;
   for (const char* const text : {"incr k", "incr k", "del k", "incr k"}) {
     send(text);
   }
