@@ -86,7 +86,8 @@ class _Reader:
     def contents(self, node: Node, prefix: str) -> dict:
         if node.kind == "bridge":
             other = "memcache" if self._plan.protocol == "redis" else "redis"
-            return {key: Item(None, item.ttl) for key, item in self.server(other, node.servers[0], prefix).items()}
+            return {key: Item(None, item.ttl) for key, item in self.server(other, node.servers[0], prefix).items()
+                    if key[1] in KEYS}  # The others are chunks.
         if node.servers:
             return self._joined(node, [self.server(self._plan.protocol, number, prefix) for number in node.servers])
         if node.kind == "rename" and not (self._plan.dialect == "mcrouter" and prefix.startswith(node.variant)):
@@ -110,6 +111,8 @@ class _Reader:
         elif node.kind == "levels":
             copies = {key: Item(item.value, first[key].ttl if key in first else -1) for key, item in other.items()}
             self.compare("a cache has old data", node, {key: first[key] for key in other if key in first}, copies)
+        elif node.kind == "split" and self._may_refuse_writes(node.children[1]):
+            pass  # A mirror must not make a write fail, so it misses those that it refuses.
         elif node.variant == "keys":
             self._compare_share(node, first, other, {key for key in first if is_listed_for_mirror(key[1]) and key[1] in KEYS})
         elif node.variant == "percent":
@@ -119,6 +122,11 @@ class _Reader:
             self.share_checks.append(check_share)
         else:
             self.compare("replicas differ", node, first, other)
+
+    def _may_refuse_writes(self, tree: Node) -> bool:
+        if self._plan.protocol != "redis":
+            return tree.has("bridge")
+        return tree.has("bridge", "rename", "warmup", "levels", "ttl") or any(len(node.servers) > 1 for node in tree.walk())
 
     def _compare_share(self, node: Node, first: dict, mirror: dict, share: set):
         entangled = _entangled_keys(self._plan)

@@ -46,6 +46,8 @@ class MemcacheRequests:
             barred.append(r"\$cas")
         if is_mcrouter and tree.has("readwrite", "fallback", "failover"):  # Its policy for `get` also gets these writes.
             barred.append(r"^mg .* [TN]\d")
+        if any(node.is_late and node.kind == "warmup" for node in tree.walk()):  # A lease is not copied, but granted again.
+            barred.append(r"^mg .* N\d")
         self._barred = re.compile("|".join(barred) or "^$")
 
     def keys(self) -> list:

@@ -23,6 +23,7 @@ SCANS = {"scan": 1, "sscan": 1, "hscan": 2, "zscan": 2}
 # Removes the members that SPOP has returned, and returns 1 if SPOP with that count could have returned them.
 POP = """local count = math.min(ARGV[1], redis.call('SCARD', KEYS[1]))
 return count == #ARGV - 1 and redis.call('SREM', KEYS[1], unpack(ARGV, 2)) == count"""
+FAILED_EVERYWHERE = re.compile(r"^PARTIAL .* finished on 0 of .* first failure: ")
 KEY = re.compile(r"\{[abc]\}[a-z]\d")
 
 
@@ -144,7 +145,7 @@ class RedisJudge(Judge):
         if isinstance(wanted, list) and isinstance(got, list):
             return len(wanted) == len(got) and all(map(self._is_equal, wanted, got))
         if isinstance(wanted, Error) and isinstance(got, Error):
-            return wanted.split()[0] == got.split()[0]
+            return wanted.split()[0] == FAILED_EVERYWHERE.sub("", got).split()[0]
         return type(wanted) is type(got) and wanted == got
 
     @staticmethod
