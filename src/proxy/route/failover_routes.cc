@@ -65,9 +65,7 @@ void FailoverRoute::start(RouteRun& run) {
   } else if (options_.shuffles) {
     shuffle(run);
   }
-  if (has_later_holders()) {
-    run.hold_until_settled(followers_of(run));
-  } else if (options_.shuffles || run.is_pinned()) {
+  if (has_later_holders() || options_.shuffles || run.is_pinned()) {
     run.hold(followers_of(run));
   }
   go_on(run);
@@ -185,7 +183,7 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
 
 void ZoneFailoverRoute::start(RouteRun& run) {
   if (has_later_holders()) {
-    run.hold_until_settled(followers_of(run));
+    run.hold(followers_of(run));
   }
   run.enqueue(0);
   if (run.context().wait_for(0, std::nullopt)) {

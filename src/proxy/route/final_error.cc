@@ -1,8 +1,13 @@
 #include "proxy/route/final_error.h"
 
+#include <array>
+
 #include "core/call/server_errors.h"
 
 namespace kvferry::route {
+
+/// With these errors, a later child says only that it lacks the key.
+constexpr auto kMissErrors = std::to_array<std::string_view>({"ERR no such key", "NOGROUP "});
 
 bool is_final_error(const request::RouteReply& reply) {
   if (reply.failure()) {
@@ -30,7 +35,8 @@ bool may_repeat_write(const request::RouteReply& reply) {
 
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy) {
   for (std::uint32_t i = 0; policy == FinalErrors::Return && i < context.handle_count(); ++i) {
-    if (context.class_of(i) == request::ResultClass::Any && is_final_error(context.reply(i))) {
+    if (context.class_of(i) == request::ResultClass::Any && is_final_error(context.reply(i)) &&
+        (i == 0 || !call::has_error_code(context.reply(i).bytes(), kMissErrors))) {
       return i;
     }
   }

@@ -104,6 +104,7 @@ class NativeRoute : public RoutingTarget {
   call::Explanation explain(const redis::Request& request) override;
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
+  const RouteRow& row() const { return *setup_.row; }
   /// Returns the error if the route's row refuses `ask`, and otherwise an empty text. The text is
   /// valid until the next call.
   std::string_view row_refusal(const request::RedisCommandOrBlock& ask) {
@@ -144,7 +145,6 @@ class NativeRoute : public RoutingTarget {
   /// Answers `call` with `error`, unless that is empty. Returns whether it has.
   static bool refuse_for(call::Call& call, const request::RedisCommandOrBlock& ask,
                          std::string_view error);
-  const RouteRow& row() const { return *setup_.row; }
   /// Returns the traits of the requests that only the first child may get.
   RequestTraits first_only() const { return first_only_; }
   /// Returns whether a child after the first takes holds. If the route sends to that child later,

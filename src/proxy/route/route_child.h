@@ -21,6 +21,7 @@ struct RouteChild {
   bool takes_holds = false;  // See ClientOrder::hold().
   bool renames_keys = false;
   bool has_bridge = false;
+  bool drops_flags = false;  // A bridge refuses memcached's client flags.
 
   bool serves_memcache() const noexcept { return protocols != Protocols::Redis; }
   bool serves_redis() const noexcept { return protocols != Protocols::Memcache; }

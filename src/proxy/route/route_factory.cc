@@ -225,6 +225,8 @@ RouteChild child_of(NativeRoute& route, const RouteSpec& spec, std::span<const R
       spec.kind == RouteKind::Rename || std::ranges::any_of(children, &RouteChild::renames_keys);
   child.has_bridge =
       spec.kind == RouteKind::Bridge || std::ranges::any_of(children, &RouteChild::has_bridge);
+  child.drops_flags = (spec.kind == RouteKind::Bridge && !spec.keeps_flags) ||
+                      std::ranges::any_of(children, &RouteChild::drops_flags);
   return child;
 }
 

@@ -6,9 +6,11 @@
 
 #include "core/base/check.h"
 #include "core/protocol/memcache/token_walker.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/script_notes.h"
 #include "proxy/fanout/split_get.h"
 #include "proxy/route/order/route_pacing.h"
+#include "proxy/route/rename/channel_names.h"
 #include "proxy/route/tiers/key_mover.h"
 #include "proxy/route/tracking/route_sources.h"
 
@@ -273,7 +275,38 @@ std::string_view RouteTree::join(const redis::Request& request, call::BlockPlace
   return error.empty() ? divider_.join(request, place) : error;
 }
 
+/// Returns whether the messages for `name` can come from another hub than the one that it leads to.
+bool RouteTree::spans_hubs(std::string_view name, bool is_pattern) {
+  const std::string_view start =
+      name.substr(0, is_pattern ? name.find_first_of("*?[\\") : name.size());
+  const NamePlace place = name_place_of(start);
+  // The channel of an event, or a pattern for such channels, says nothing about the keys.
+  const bool is_for_any_key = place.part != NamePlace::Part::Channel ||
+                              (is_pattern && place.at == 0 && start.starts_with("__key"));
+  if (!is_for_any_key && start.size() == name.size()) {
+    return false;
+  }
+  const call::SubscriptionHub* const own = hub(start);
+  return std::ranges::any_of(prefixes_, [&](const std::string& prefix) {
+    const bool is_reached = is_for_any_key || prefix.starts_with(start.substr(place.at));
+    const call::SubscriptionHub* const other = is_reached ? hub(prefix) : nullptr;
+    return other != nullptr && other != own && own != nullptr && prefixes_.size() > 1;
+  });
+}
+
 call::Explanation RouteTree::explain(const redis::Request& request) {
+  if (const redis::CommandId id = request.command.id;
+      id == redis::Id::Subscribe || id == redis::Id::Psubscribe) {
+    call::Explanation told;
+    if (std::ranges::any_of(request.args.subspan(1), [&](std::string_view name) {
+          return spans_hubs(name, id == redis::Id::Psubscribe);
+        })) {
+      told.error = refusal_text(root().row(), request.command.name,
+                                "its messages can come from several routes; name a key prefix, or "
+                                "subscribe at each pool");
+    }
+    return told;
+  }
   call::Explanation told = RoutingTarget::explain(request);
   if (const std::string_view error = root().row_refusal(request::RedisCommandOrBlock(request));
       !error.empty()) {

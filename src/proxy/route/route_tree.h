@@ -119,6 +119,7 @@ class RouteTree final : public RoutingTarget,
 
   void set_kept(std::size_t bytes);
   NativeRoute& root() const { return *static_cast<NativeRoute*>(root_.target); }
+  bool spans_hubs(std::string_view name, bool is_pattern);
   void send_one(call::Call& call, const memcache::Request& request);
 
   const RouteChild* leaf_of(memcache::Command command, std::string_view key) const;

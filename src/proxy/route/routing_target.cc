@@ -1,5 +1,7 @@
 #include "proxy/route/routing_target.h"
 
+#include <algorithm>
+
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/request/redis_answers.h"
 #include "proxy/route/rename/channel_names.h"
@@ -12,7 +14,14 @@ call::Explanation RoutingTarget::explain(const redis::Request& request) {
   const std::string_view key =
       keys.is_empty() ? std::string_view() : request.args[keys.all().front().index];
   if (call::Target* const target = next_target(request.command, key)) {
-    return target->explain(request);
+    call::Explanation told = target->explain(request);
+    const bool is_apart = std::ranges::any_of(keys.all(), [&](const redis::KeyPlace& place) {
+      return next_target(request.command, request.args[place.index]) != target;
+    });
+    if (is_apart && request.command.routing != redis::Routing::SplitKeys) {
+      told.error = request::kApartError;
+    }
+    return told;
   }
   return {.keys = {}, .server = "none", .reason = "a route answers it", .error = {}};
 }

@@ -109,8 +109,8 @@ const RouteChild* RedisCommandRoute::pick(const redis::Command& command, std::st
 const RouteChild* ReadWriteRoute::select(memcache::Command command,
                                          std::string_view /*key*/) const {
   using memcache::Command;
-  if (command == Command::Mg) {
-    return nullptr;  // Its flags decide whether mg is a read.
+  if (command == Command::Mg || (command == Command::Gets && !setup().is_imitation)) {
+    return nullptr;  // send() decides.
   }
   const bool is_read =
       command == Command::Get || command == Command::Gets || command == Command::Me;
@@ -118,8 +118,12 @@ const RouteChild* ReadWriteRoute::select(memcache::Command command,
 }
 
 void ReadWriteRoute::send(call::Call& call, const memcache::Request& request) {
-  pass(call, request,
-       children()[request::key_effect_of(request) == request::KeyEffect::Changes ? 1 : 0]);
+  request::RouteRequest view;
+  view.borrow(request);
+  // Only the child that gets the write can give a CAS value that is valid for it.
+  const bool is_for_writer =
+      request::may_change(view) || (!setup().is_imitation && traits_of(view) != 0);
+  pass(call, request, children()[is_for_writer ? 1 : 0]);
 }
 
 }  // namespace kvferry::route

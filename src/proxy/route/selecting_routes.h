@@ -116,8 +116,8 @@ class RedisCommandRoute final : public SelectingRoute {
 };
 
 /// Sends reads to the first child. The second one gets transactions, unknown commands and every
-/// command that may change an item (KeyEffect).
-/// The route must have two children.
+/// command that may change an item (KeyEffect). It also gets memcached's reads of a CAS value,
+/// unless the route is an imitation. The route must have two children.
 class ReadWriteRoute final : public SelectingRoute {
  public:
   using SelectingRoute::SelectingRoute;

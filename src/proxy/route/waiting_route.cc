@@ -64,8 +64,8 @@ void RouteRun::hold(Followers followers) {
   }
 }
 
-void RouteRun::hold_until_settled(Followers followers) {
-  hold(followers);
+void RouteRun::hold_until_settled() {
+  hold(Followers::None);
   holds_until_settled_ = true;
 }
 
@@ -111,7 +111,7 @@ Verdict RouteRun::on_arrival(std::uint32_t handle, request::ResultClass natural)
 }
 
 void RouteRun::on_wait_over(bool /*has_timed_out*/) {
-  route_.on_wait_over(*this);
+  ClientOrder::resume(hold_, context_.origin().client, [this] { route_.on_wait_over(*this); });
 }
 
 void RouteRun::answer_with(std::uint32_t child) {

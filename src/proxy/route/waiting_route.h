@@ -77,7 +77,7 @@ class RouteRun final : private ContextHost {
   /// Holds the request until end_hold(), or until it is answered.
   void hold(Followers followers);
   /// Holds the request until its last sub-request is answered.
-  void hold_until_settled(Followers followers);
+  void hold_until_settled();
   void end_hold();
 
   // Each of these answers the client and ends the run, which must not be used afterwards.

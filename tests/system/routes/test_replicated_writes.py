@@ -128,11 +128,13 @@ def test_a_write_has_the_reply_of_the_first_child(redis_route, route):
     assert pipeline(routed.client, *["INCR count"] * 20, "SET lock second NX") == [*range(6, 26), None]
 
 
-def test_allsync_does_not_pass_another_childs_error_off_as_the_commands(redis_route):
+def test_allsync_reports_a_child_that_cannot_run_a_write_but_not_one_that_lacks_data(redis_route):
     routed = redis_route(ALLSYNC)
-    pipeline(routed.direct("a"), "SET old 1", "XGROUP CREATE s g 0 MKSTREAM")
-    assert "has run on the route's first child" in str(routed.client.value("RENAME", "old", "new"))
-    assert pipeline(routed.client, "GET new", "XPENDING s g - + 1") == [b"1", []]
+    pipeline(routed.direct("a"), "SET old 1", "XGROUP CREATE s g 0 MKSTREAM", "XADD s 1-1 f v")
+    assert pipeline(routed.client, "RENAME old new", "GET new", "XPENDING s g - + 1", "XREADGROUP GROUP g c STREAMS s >") == [
+        b"OK", b"1", [], [[b"s", [[b"1-1", [b"f", b"v"]]]]]]
+    routed.direct("b").value("ACL", "SETUSER", "default", "-incr")
+    assert "has run on the route's first child, but another child answered: NOPERM" in str(routed.client.value("INCR", "new"))
 
 
 @pytest.mark.parametrize("kind", ["allfastest", "allmajority", "random", "failover"])

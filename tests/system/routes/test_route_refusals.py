@@ -94,3 +94,11 @@ def test_a_rate_limit_does_not_pretend_to_have_run_a_write(memcached_route):
     for request in (b"delete price\r\n", b"md price\r\n", storage("add", "other", b"1"), b"incr price 1\r\n"):
         assert client.ask_line(request).startswith(b"SERVER_ERROR kvferry: rate limit")
     client.ask(b"get price\r\n", b"END\r\n")
+
+
+def test_a_map_refuses_a_subscription_that_would_miss_messages(redis_route):
+    routed = redis_route("map: {'page:': a, 'same:': b}, default: b")
+    for command in ("PSUBSCRIBE *", "PSUBSCRIBE pa*", "SUBSCRIBE __keyevent@0__:expired", "PSUBSCRIBE __keyspace@0__:*"):
+        assert "the map route refuses" in str(routed.connect().value(*command.split())), command
+    for command in ("PSUBSCRIBE page:*", "PSUBSCRIBE s*", "SUBSCRIBE pa", "PSUBSCRIBE __keyspace@0__:page:*"):
+        assert routed.connect().value(*command.split())[-1] == 1

@@ -61,6 +61,13 @@ void RespClient::subscribe(const redis::Command& command, Args args, ReplyWriter
     put_off();
     return;
   }
+  if (options().is_routed) {
+    if (const std::string error = target().explain(request_of(command, args, {})).error;
+        !error.empty()) {
+      reply.error(error);
+      return;
+    }
+  }
   if (!is_subscribed()) {
     subscriber_ = std::make_unique<RespSubscriber>(session_, *this);
   }

@@ -66,10 +66,25 @@ class ClientOrder {
   /// Returns a pin whose requests are ordered like those without a key, or null for null.
   call::RedisPinPtr order_pin(call::RedisPinPtr pin);
 
-  /// Holds the request of `client` that send() is passing on. Outside send() the result is empty,
-  /// so a route that sends to such a route later must itself hold the request.
+  /// Holds the request of `client` that send() or resume() is passing on. Elsewhere the result is
+  /// empty, so a route that sends to a child later must hold the request if that child takes holds.
   Hold hold(call::ClientId client, Followers followers);
-  /// Holds that request until `call`, which belongs to it, is answered.
+  /// Runs `step`, a later step of the request that `held` holds, so that the routes which it
+  /// reaches can hold that request too. `held` may be empty, and may end within `step`.
+  template <typename Step>
+  static void resume(const Hold& held, call::ClientId client, Step step) {
+    if (held == nullptr) {
+      step();
+      return;
+    }
+    ++held->holds;
+    const Hold kept(held.get());
+    Passing passing{.client = client, .turn = kept.get()};
+    Passing* const outer = std::exchange(kept->order.passing_, &passing);
+    step();
+    kept->order.passing_ = outer;
+  }
+  /// Works like hold(), until `call`, which belongs to the request, is answered.
   void hold_until_reply(call::Call& call, Followers followers);
 
   /// Notes that a child has yet to run a Redis write that its client has been answered for. A pool

@@ -1,14 +1,16 @@
 #include "proxy/route/replicas/replicating_route.h"
 
 #include <algorithm>
+#include <array>
 #include <fmt/format.h>
-#include <span>
+#include <vector>
 
 #include "core/call/server_errors.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/request/each_request.h"
 #include "core/request/key_effect.h"
+#include "proxy/route/bridge/memcache_op.h"
 #include "proxy/route/final_error.h"
 #include "proxy/route/replicas/script_calls.h"
 
@@ -23,14 +25,6 @@ enum Stage : std::uint8_t { kUnled, kAwaitsFirst, kAwaitsQuorum };
 constexpr std::uint64_t kRecorded = 1;     // The request has a recorded script.
 constexpr std::uint64_t kSkipsMirror = 2;  // See find_obstacle().
 
-std::uint32_t count_ok(RouteRun& run) {
-  std::uint32_t count = 0;
-  for (std::uint32_t i = 0; i < run.child_count(); ++i) {
-    count += run.is_ok(i) ? 1U : 0U;
-  }
-  return count;
-}
-
 /// Returns whether the first child has run the request, or has declined it while it serves reads.
 bool has_first_decided(RouteRun& run) {
   const request::RouteReply& reply = run.context().reply(0);
@@ -38,27 +32,70 @@ bool has_first_decided(RouteRun& run) {
          (reply.failure() ? is_final_error(reply) : !call::is_server_closed_error(reply.bytes()));
 }
 
-/// A child that would accept a command into a transaction has all its keys on one server.
+/// Returns the error of `target` for a script that declares all keys of `block`.
+std::string explain_keys_of(const redis::Block& block, call::Target& target) {
+  std::vector<std::string_view> words = {"EVAL", "", ""};
+  redis::KeyPlaces keys;
+  redis::for_each_request(block, [&](const redis::Request& request) {
+    redis::find_keys(request.command, request.args, keys);
+    for (const redis::KeyPlace& key : keys.all()) {
+      words.push_back(request.args[key.index]);
+    }
+    return true;
+  });
+  const std::string count = std::to_string(words.size() - 3);
+  words[2] = count;
+  request::RouteCommand script;
+  script.assign(words, RedisCommandOrBlock(block).session());
+  const redis::Request* const request = script.ask().request;
+  return request == nullptr || count == "0" ? std::string() : target.explain(*request).error;
+}
+
+/// join() is the cheaper question, but reaches only the first child of a nested route, and is
+/// stricter than needed for a command that is outside a transaction and does not name all its keys.
 std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock& ask,
                              RequestTraits traits) {
+  const bool needs_explain = child.takes_holds || ask.command().key_rule == redis::KeyRule::None ||
+                             (traits & bit_of(RequestTrait::HiddenKeys)) != 0;
+  if (!child.serves_redis() || (ask.request != nullptr && needs_explain)) {
+    return child.serves_redis() ? child.target->explain(*ask.request).error : std::string();
+  }
   call::BlockPlace place;
   std::string error;
-  const auto joins = [&](const redis::Request& request) {
+  request::for_each_request(ask, [&](const redis::Request& request) {
     error = child.target->join(request, place);
+    if (error.empty() && child.takes_holds && traits_of(request) != 0) {
+      error = child.target->explain(request).error;
+    }
     return error.empty();
-  };
-  if (!child.serves_redis()) {
-    return error;
+  });
+  return error.empty() && child.takes_holds && ask.block != nullptr
+             ? explain_keys_of(*ask.block, *child.target)
+             : error;
+}
+
+/// Returns whether a child's `reply` to a Redis write says only that its data differs from the
+/// first child's, as the reply of a child that has been added later may.
+bool is_about_data(const request::RouteReply& reply) {
+  constexpr auto kInabilities = std::to_array<std::string_view>(
+      {"ERR unknown", "ERR syntax", "ERR wrong number", "ERR Function not found", "ERR kvferry",
+       "NOPERM", "NOSCRIPT", "CROSSSLOT", "EXECABORT"});
+  return reply.is_redis() && !reply.failure() && is_final_error(reply) &&
+         !call::has_error_code(reply.bytes(), kInabilities);
+}
+
+/// Returns whether `child` counts towards a quorum.
+bool has_confirmed(RouteRun& run, std::uint32_t child) {
+  return run.is_ok(child) || (run.is_ok(0) && run.context().is_complete(child) &&
+                              is_about_data(run.context().reply(child)));
+}
+
+std::uint32_t count_confirmed(RouteRun& run) {
+  std::uint32_t count = 0;
+  for (std::uint32_t i = 0; i < run.child_count(); ++i) {
+    count += has_confirmed(run, i) ? 1U : 0U;
   }
-  if (ask.request == nullptr) {
-    redis::for_each_request(*ask.block, joins);
-  } else if (child.has_bridge || ask.command().key_rule == redis::KeyRule::None ||
-             (traits & bit_of(RequestTrait::HiddenKeys)) != 0) {
-    error = child.target->explain(*ask.request).error;
-  } else {
-    joins(*ask.request);
-  }
-  return error;
+  return count;
 }
 
 /// Makes `out` the write that a successful `conditional` with a CAS value has amounted to.
@@ -119,6 +156,9 @@ void ReplicatingRoute::start(RouteRun& run) {
     start_unled(run);
     return;
   }
+  if (command == nullptr && has_bridge_ && serve_untranslatable(run)) [[unlikely]] {
+    return;
+  }
   const RequestTraits traits = traits_of(run.request());
   const bool is_race =
       replication_.quorum == Quorum::Any || replication_.quorum == Quorum::Majority;
@@ -143,13 +183,42 @@ void ReplicatingRoute::on_wait_over(RouteRun& run) {
   }
 }
 
+/// Returns false unless a bridge below the route would refuse the run's memcached write.
+bool ReplicatingRoute::serve_untranslatable(RouteRun& run) {
+  const request::RouteRequest& request = run.request();
+  for (std::size_t i = 0; i < children().size() && request::may_change(request); ++i) {
+    MemcacheOp op;
+    const RouteChild& child = children()[i];
+    const std::string_view error =
+        child.has_bridge ? read_memcache_op(request, !child.drops_flags, op) : std::string_view();
+    if (error.empty()) {
+      continue;
+    }
+    if (i == 0 || !replication_.is_mirror) {
+      run.answer_text(error, memcache::find_reply_code(error),
+                      call::not_sent(call::FailureKind::Rejected));
+      return true;
+    }
+    request::RouteRequest& deletion = run.side_request();
+    if (deletion.assign(
+            fmt::format("md {}{}\r\n", request.key(), request.shown().base64_key ? " b" : ""),
+            {})) {
+      enqueue_others(run, deletion);
+    }
+    run.enqueue(0);
+    confirm(run);
+    return true;
+  }
+  return false;
+}
+
 void ReplicatingRoute::start_memcache(RouteRun& run) {
   const request::RouteRequest& request = run.request();
   const bool is_conditional =
       request.command() == memcache::Command::Cas ||
       (request.command() != memcache::Command::Mg && request.find_flag('C').is_found);
   if (is_conditional && is_copied(request)) {
-    has_later_holders() ? run.hold_until_settled(Followers::None) : run.hold(Followers::None);
+    run.hold(Followers::None);
     send_special(run);
   } else {
     send_plain(run);
@@ -187,10 +256,11 @@ void ReplicatingRoute::start_redis(RouteRun& run, request::RouteCommand& command
   }
   const bool is_special =
       run.is_pinned() || run.mark != 0 || (traits & bit_of(RequestTrait::Chance)) != 0;
-  if ((traits & kCrossingTraits) != 0 || (is_special && has_later_holders())) {
-    run.hold_until_settled(Followers::None);
+  if ((traits & kCrossingTraits) != 0) {
+    run.hold_until_settled();
   } else if (is_special) {
-    run.hold(command.is_block() || run.mark != 0 ? Followers::None : Followers::Alike);
+    const bool is_alike = !command.is_block() && run.mark == 0 && !has_later_holders();
+    run.hold(is_alike ? Followers::Alike : Followers::None);
   }
   is_special ? send_special(run) : send_plain(run);
 }
@@ -315,10 +385,10 @@ bool ReplicatingRoute::is_confirmed(RouteRun& run) const {
     case Quorum::First:
       return has_first;
     case Quorum::Any:
-      return has_first_decided(run) || (has_first && count_ok(run) != 0);
+      return has_first_decided(run) || (has_first && count_confirmed(run) != 0);
     case Quorum::Majority:
       return (has_first_decided(run) && !run.is_ok(0)) ||
-             (has_first && count_ok(run) > run.child_count() / 2);
+             (has_first && count_confirmed(run) > run.child_count() / 2);
     case Quorum::All:
       break;
   }
@@ -328,7 +398,6 @@ bool ReplicatingRoute::is_confirmed(RouteRun& run) const {
 std::uint32_t ReplicatingRoute::choose_reply(RouteRun& run) const {
   Context& context = run.context();
   const bool is_reached = is_confirmed(run);
-  const bool may_change = request::may_change(run.request());
   // Only the first child has the subscribers.
   const bool is_worst_wanted =
       replication_.returns_worst && (traits_of(run.request()) & bit_of(RequestTrait::Channel)) == 0;
@@ -339,8 +408,7 @@ std::uint32_t ReplicatingRoute::choose_reply(RouteRun& run) const {
         return i;
       }
     } else if (!is_reached && context.is_complete(i)) {
-      // A read's error on another child, such as NOGROUP, says only that this child lacks data.
-      if (!run.is_ok(i) && (may_change || !is_final_error(context.reply(i)))) {
+      if (!has_confirmed(run, i)) {
         return i;
       }
       if (is_worst_wanted && severity_of(context.reply(i)) == Severity::Negative) {

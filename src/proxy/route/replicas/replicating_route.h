@@ -65,6 +65,7 @@ class ReplicatingRoute : public WaitingRoute {
   void start(RouteRun& run) final;
   void on_wait_over(RouteRun& run) final;
 
+  bool serve_untranslatable(RouteRun& run);
   void start_memcache(RouteRun& run);
   void start_redis(RouteRun& run, request::RouteCommand& command, RequestTraits traits);
   /// Returns the error for a write that would run on only some children, or an empty text. Sets

@@ -112,7 +112,8 @@ call::Flow StepRun::on_reply(call::Call& call, const call::ReplyPart& part) {
 void StepRun::on_awaited() {
   while (--awaited_ == 0) {
     awaited_ = 1;  // A reply that arrives within a step must not start the next one.
-    const bool goes_on = step();
+    bool goes_on = false;
+    ClientOrder::resume(hold_, client(), [&] { goes_on = step(); });
     KVF_CHECK(goes_on || (awaited_ == 1 && is_answered()));
     if (!goes_on) {
       route_.finish(*this);

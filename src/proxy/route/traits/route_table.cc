@@ -85,7 +85,7 @@ constexpr RouteRow kRows[] = {
     {Prefixes,     "map",         ".............."},
     {Direct,       "direct",      ".............."},
     {Commands,     "commands",    ".............."},
-    {ReadWrite,    "readwrite",   ".............."},
+    {ReadWrite,    "readwrite",   ".....R........"},
     {RateLimit,    "ratelim",     ".............."},
     {NearCache,    "nearcache",   ".............."},
     {Null,         "null",        ".xx..........."},
