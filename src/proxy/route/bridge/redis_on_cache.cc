@@ -80,32 +80,27 @@ std::int64_t seconds_of(base::WallTime now) {
   return std::chrono::duration_cast<base::Seconds>(now.time_since_epoch()).count();
 }
 
-/// Converts a Redis expiry into memcached's exptime. Returns false if it is invalid or out of
-/// range.
-bool read_exptime(std::string_view text, bool is_millis, bool is_instant, base::WallTime now,
-                  std::int64_t& exptime) {
+CommandRefusal untranslatable(std::string error) {
+  return {.error = std::move(error), .failure = call::not_sent(call::FailureKind::Rejected)};
+}
+
+/// Converts the expiry in the command's word `at` into memcached's exptime.
+CommandRefusal read_exptime(const request::RouteCommand& command, std::size_t at, bool is_millis,
+                            bool is_instant, base::WallTime now, std::int64_t& exptime) {
   std::int64_t number = 0;
-  if (!resp::read_integer(text, number) || number <= 0) {
-    return false;
+  if (!resp::read_integer(command.words()[at], number) || number <= 0) {
+    return {std::string("ERR invalid expire time in '").append(command.name()).append("' command")};
   }
   const std::int64_t seconds = is_millis ? number / 1000 + (number % 1000 != 0 ? 1 : 0) : number;
   if (seconds > kTimeMax - (is_instant ? 0 : seconds_of(now))) {
-    return false;
+    return untranslatable("ERR kvferry: memcached has no expiry time after January 2038");
   }
   if (is_instant) {
     exptime = seconds <= seconds_of(now) ? -1 : seconds;
   } else {
     exptime = seconds <= base::kRelativeSecondsMax ? seconds : seconds_of(now) + seconds;
   }
-  return true;
-}
-
-CommandRefusal expire_error(const request::RouteCommand& command) {
-  return {std::string("ERR invalid expire time in '").append(command.name()).append("' command")};
-}
-
-CommandRefusal untranslatable(std::string error) {
-  return {.error = std::move(error), .failure = call::not_sent(call::FailureKind::Rejected)};
+  return {};
 }
 
 CommandRefusal translate_set_options(const request::RouteCommand& command, base::WallTime now,
@@ -121,9 +116,9 @@ CommandRefusal translate_set_options(const request::RouteCommand& command, base:
   if (given.if_absent || given.if_present) {
     options.verb = given.if_absent ? "add" : "replace";
   }
-  if (given.form && !read_exptime(words[given.expiry_at], !given.form->is_in_seconds,
-                                  !given.form->is_relative, now, options.exptime)) {
-    return expire_error(command);
+  if (given.form) {
+    return read_exptime(command, given.expiry_at, !given.form->is_in_seconds,
+                        !given.form->is_relative, now, options.exptime);
   }
   return {};
 }
@@ -143,9 +138,10 @@ CommandRefusal write_store(const request::RouteCommand& command, base::WallTime 
     options.verb = "add";
   } else if (command.command().has(redis::Trait::SetsWithTtl)) {
     stored = words[3];
-    if (!read_exptime(words[2], command.command().has(redis::Trait::Milliseconds), false, now,
-                      options.exptime)) {
-      return expire_error(command);
+    CommandRefusal refusal = read_exptime(
+        command, 2, command.command().has(redis::Trait::Milliseconds), false, now, options.exptime);
+    if (!refusal.error.empty()) {
+      return refusal;
     }
   }
   line.assign(options.verb).append(" ").append(words[1]).append(" 0 ");
@@ -186,8 +182,9 @@ CommandRefusal write_expire(const request::RouteCommand& command, base::WallTime
     return {};
   }
   std::int64_t exptime = 0;
-  if (!read_exptime(words[2], false, false, now, exptime)) {
-    return expire_error(command);
+  if (CommandRefusal refusal = read_exptime(command, 2, false, false, now, exptime);
+      !refusal.error.empty()) {
+    return refusal;
   }
   line.assign("touch ").append(words[1]).append(" ").append(std::to_string(exptime));
   line.append("\r\n");

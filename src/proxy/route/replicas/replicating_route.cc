@@ -77,11 +77,13 @@ std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock&
 /// Returns whether a child's `reply` to a Redis write says only that its data differs from the
 /// first child's, as the reply of a child that has been added later may.
 bool is_about_data(const request::RouteReply& reply) {
-  constexpr auto kInabilities = std::to_array<std::string_view>(
-      {"ERR unknown", "ERR syntax", "ERR wrong number", "ERR Function not found", "ERR kvferry",
-       "NOPERM", "NOSCRIPT", "CROSSSLOT", "EXECABORT"});
-  return reply.is_redis() && !reply.failure() && is_final_error(reply) &&
-         !call::has_error_code(reply.bytes(), kInabilities);
+  constexpr auto kDataErrors = std::to_array<std::string_view>(
+      {"WRONGTYPE", "NOGROUP", "BUSYGROUP", "BUSYKEY", "ERR no such key", "ERR index out of range",
+       "ERR value is not", "ERR hash value is not", "ERR increment ", "ERR resulting score",
+       "ERR The ID specified in X", "ERR The XGROUP subcommand requires", "ERR user_script",
+       "ERR Error running script"});
+  return reply.is_redis() && !reply.failure() && !reply.is_ok() &&
+         call::has_error_code(reply.bytes(), kDataErrors);
 }
 
 /// Returns whether `child` counts towards a quorum.

@@ -258,6 +258,6 @@ class RedisRequests:
         seconds = 10_000 + serial * 37 % 4001 * 400
         return str({
             "v": "v%d" % serial, "m": "m%d" % chance.randint(1, 4), "i": chance.randrange(5), "id": "%d-1" % chance.randint(1, 3),
-            "big": 5000 + serial, "unique": serial, "ttl": seconds, "ms": seconds * 1000, "at": 4_000_000_000 + seconds,
+            "big": 5000 + serial, "unique": serial, "ttl": seconds, "ms": seconds * 1000, "at": 2_100_000_000 + seconds,
             "wait": 0.002, "dump": DUMPED_STRING, "library": LIBRARY, "group": self._bound["group"],
             "channel": chance.choice(self.groups) + "news"}[name])

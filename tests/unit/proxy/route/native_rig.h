@@ -91,11 +91,35 @@ class CountingHost final : public RouteHost {
   std::size_t kept = 0;
 };
 
+/// Passes memcached requests through a ClientOrder, without owning their target.
+class Ordered final : public call::Target {
+ public:
+  using call::Target::send;
+  Ordered(ClientOrder& order, call::Target& next)
+      : order_(order), next_(ClientOrder::Next(), &next) {}
+  void send(call::Call& call, const memcache::Request& request) override {
+    order_.send(call, request, next_);
+  }
+
+ private:
+  ClientOrder& order_;
+  ClientOrder::Next next_;
+};
+
 /// Three children a, b, c and a client.
 class NativeRouteTest : public testing::Test {
  protected:
   RouteSetup setup(std::vector<RouteChild> children) {
-    return {.loop = *rig_.loop, .calls = calls_, .host = host_, .children = std::move(children)};
+    return {.loop = *rig_.loop,
+            .calls = calls_,
+            .host = host_,
+            .children = std::move(children),
+            .order = &order_};
+  }
+  /// Sends as a tree does, so that the holds of `route` have an effect.
+  test::Outcome& send_in_order(call::Target& route, std::string_view bytes) {
+    Ordered ordered(order_, route);
+    return client_.send(ordered, bytes);
   }
   RouteSetup all() { return setup({{&a_}, {&b_}, {&c_}}); }
   test::Outcome& send(call::Target& route, std::string_view bytes) {
@@ -106,6 +130,8 @@ class NativeRouteTest : public testing::Test {
   test::LoopRig rig_{test::kEpoll};
   call::CallPool calls_{rig_.budget};
   test::RecordingSink client_{calls_, *rig_.loop};
+  base::MemoryBudget budget_{0};
+  ClientOrder order_{*rig_.loop, budget_};
   CountingHost host_;
   FakeTarget a_;
   FakeTarget b_;

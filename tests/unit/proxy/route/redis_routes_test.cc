@@ -43,7 +43,7 @@ TEST_F(RedisKindsTest, MissesAreTriedElsewhereWhereTheyAreToBe) {
 TEST_F(RedisKindsTest, ATransactionGoesTheSameWays) {
   FailoverRoute route(redis_setup(), {});
   test::Outcome& outcome = run_block(route, {"set k 1", "incr k"});
-  x_.answer("-UNAVAIL kvferry: no usable backend\r\n");
+  x_.fail("-UNAVAIL gone\r\n", call::not_sent(call::FailureKind::Down));
   EXPECT_EQ(y_.take(), Texts{"multi; set k 1; incr k"});
   y_.answer("*2\r\n+OK\r\n:2\r\n");
   EXPECT_EQ(outcome.bytes, "*2\r\n+OK\r\n:2\r\n");
@@ -66,7 +66,16 @@ TEST_F(RedisKindsTest, WritesToAllAnswerWithTheFirstError) {
   y_.answer("-ERR no\r\n");
   EXPECT_FALSE(outcome.is_done);
   z_.answer("+OK\r\n");
-  EXPECT_EQ(outcome.bytes, "-ERR no\r\n");
+  EXPECT_EQ(outcome.bytes,
+            "-ERR kvferry: the command has run on the route's first child, but another child "
+            "answered: ERR no\r\n");
+}
+
+TEST_F(RedisKindsTest, AChildWithOtherDataDoesNotFailAWriteToAll) {
+  AllSyncRoute all(redis_setup());
+  x_.answer_at_once = z_.answer_at_once = "+OK\r\n";
+  y_.answer_at_once = "-ERR no such key\r\n";
+  EXPECT_EQ(ask(all, "lset k 0 v").bytes, "+OK\r\n");
 }
 
 TEST_F(RedisKindsTest, AnswersOfNobodyAreThoseOfAnEmptyServer) {
@@ -168,9 +177,7 @@ class RedisTreeTest : public RedisRouteTest {
         spec);
   }
 
-  base::MemoryBudget budget_{0};
   base::Counter counter_;
-  ClientOrder order_{*rig_.loop, budget_};
   RoutesShared shared_;
 };
 

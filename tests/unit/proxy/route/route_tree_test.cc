@@ -49,13 +49,11 @@ class RouteTreeTest : public NativeRouteTest {
         spec);
   }
 
-  base::MemoryBudget budget_{0};
   std::map<std::string, base::Counter> counters_;
   std::vector<local::NearSpace> near_spaces_;
   store::Store store_{store::StoreConfig{}};
   local::NearStores near_stores_{store::kItemBytesMaxDefault};
   local::StoreTarget clock_{store_, rig_.budget, local::StoreTargetOptions{}};
-  ClientOrder order_{*rig_.loop, budget_};
   RoutesShared shared_;
 };
 
@@ -101,7 +99,7 @@ TEST_F(RouteTreeTest, NothingIsShownOfARequestWithNoreply) {
   const auto tree = make(route(RouteKind::Failover, {pool("a"), pool("b")}));
   test::Outcome& outcome = send(*tree, "set k 0 0 1 noreply\r\nx\r\n");
   EXPECT_FALSE(tree->is_idle());
-  a_.fail();
+  a_.fail(call::not_sent(call::FailureKind::Down));
   b_.fail();
   EXPECT_TRUE(outcome.is_failure());
   EXPECT_EQ(outcome.quiet, call::Quiet::All);
@@ -112,10 +110,9 @@ TEST_F(RouteTreeTest, TheBudgetIsChargedForValuesWhileTheyAreKept) {
   const auto waiting = make(route(RouteKind::AllSync, {pool("a"), pool("b")}));
   const auto passing = make(route(RouteKind::Random, {pool("c")}));
   const std::string value(60'000, 'v');
-  const std::string line = "set k 0 0 60000";
-  for (int i = 0; i < 2; ++i) {
-    send(*waiting, line + "\r\n" + value + "\r\n");
-    send(*passing, line + " noreply\r\n" + value + "\r\n");
+  for (const std::string key : {"1", "2"}) {
+    send(*waiting, "set w" + key + " 0 0 60000\r\n" + value + "\r\n");
+    send(*passing, "set p" + key + " 0 0 60000 noreply\r\n" + value + "\r\n");
   }
   EXPECT_EQ(budget_.used_bytes(), 4 * value.size());
   for (int i = 0; i < 2; ++i) {

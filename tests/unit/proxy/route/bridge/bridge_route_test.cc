@@ -164,6 +164,8 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
       {"hget k f", "", "x", "-ERR kvferry: memcached has no equivalent of 'hget'\r\n"},
       {"set k v GET", "", "x",
        "-ERR kvferry: memcached has no equivalent of this option of SET\r\n"},
+      {"set k v EXAT 4000000000", "", "x",
+       "-ERR kvferry: memcached has no expiry time after January 2038\r\n"},
       {"set k v EX 0", "", "x", "-ERR invalid expire time in 'set' command\r\n"},
       {"pttl k", "mg k t\r\n", "HD t5\r\n", ":5000\r\n"},
       {"ttl k", "mg k t\r\n", "HD t-1\r\n", ":-1\r\n"},

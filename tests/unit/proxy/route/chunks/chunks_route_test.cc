@@ -50,27 +50,30 @@ TEST_F(ChunksRouteTest, ReportsAChunkThatWasNotStored) {
 }
 
 TEST_F(ChunksRouteTest, AWriteDelaysOnlyItsOwnClientAndKey) {
-  send(route_, "set k 0 0 3\r\nabc\r\n");
+  send_in_order(route_, "set k 0 0 3\r\nabc\r\n");
   a_.take();
-  send(route_, "md aw== b\r\n");
-  send(route_, "get other\r\n");
-  client_.send(route_, "get k\r\n", 2);
+  send_in_order(route_, "md aw== b\r\n");
+  send_in_order(route_, "get other\r\n");
+  Ordered ordered(order_, route_);
+  client_.send(ordered, "get k\r\n", 2);
   EXPECT_EQ(a_.take(), (std::vector<std::string>{"get other\r\n", "get k\r\n"}));
   answer("STORED\r\n", 2);
   answer("END\r\n", 2);
   EXPECT_EQ(a_.take().size(), 1U);
   a_.answer("STORED\r\n");
+  order_.send_due();
   EXPECT_EQ(a_.take(), once("md aw== b\r\n"));
   a_.answer("HD\r\n");
 }
 
 TEST_F(ChunksRouteTest, WaitingJobsMayEndAtOnce) {
   for (int i = 0; i < 100; ++i) {
-    send(route_, "set k 0 0 3\r\nabc\r\n");
+    send_in_order(route_, "set k 0 0 3\r\nabc\r\n");
   }
   answer("STORED\r\n", 2);
   a_.answer_at_once = "STORED\r\n";
   a_.answer("STORED\r\n");
+  order_.send_due();
   EXPECT_EQ(client_.answered(), 100);
 }
 

@@ -46,8 +46,6 @@ class ClientOrderTest : public RedisRouteTest {
     return x_.take();
   }
 
-  base::MemoryBudget budget_{0};
-  ClientOrder order_{*rig_.loop, budget_};
   std::shared_ptr<Holding> holding_ = std::make_shared<Holding>(order_, x_);
   ClientOrder::Next next_ = holding_;
 };

@@ -88,11 +88,12 @@ TEST_F(Tiers, ALongQueueForOneKeyDoesNotGrowTheStack) {
   TierRoute route = make(RouteKind::Levels);
   const test::Outcome* last = nullptr;
   for (int i = 0; i < 20000; ++i) {
-    last = &send(route, "mg k\r\n");
+    last = &send_in_order(route, "mg k\r\n");
   }
   EXPECT_EQ(a_.take().size(), 1U);
   a_.answer_at_once = "HD\r\n";
   a_.answer("HD\r\n");
+  order_.send_due();
   EXPECT_EQ(last->bytes, "HD\r\n");
 }
 
