@@ -305,11 +305,13 @@ def test_a_cache_beside_a_ring_node_is_refused_only_if_the_node_keeps_its_keys_t
     assert ("store of a ring's node" if is_shared else "copied 3 keys") in copy(source, port, status=int(is_shared))
 
 
-def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides):
+@pytest.mark.parametrize("route", ["{warmup: {cold: new, warm: old}}", "{levels: {l1: new, l2: old, ttl: 30}}"],
+                         ids=["warmup", "levels"])
+def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides, route):
     warm, cold, other = sides.server(), sides.server(), sides.server()
     pools = "".join("%s:\n  protocol: redis\n  servers: [%s]\n" % pair for pair in [("old", warm.address), ("new", cold.address)])
     listener = sides.kvferry("kvferry:\n  routes:\n    - listen: 127.0.0.1:0\n      protocol: redis\n"
-                             "      default: {warmup: {cold: new, warm: old}}\n" + pools)
+                             "      default: %s\n" % route + pools)
     send(warm, *strings(3))
     for source, target in ((listener, other), (other, listener)):
         assert "warmup or levels route" in copy(source, target, status=1)

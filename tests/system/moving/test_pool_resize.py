@@ -404,8 +404,8 @@ def test_a_transaction_that_outlasts_the_pause_does_not_run_on_the_old_server(kv
     proxy.wait_log("has not ended within takeover_timeout(.|\n)*all keys are moved", PATIENCE_SECONDS)
     assert client.value("EXEC") is None
     assert not any(Redis.stored(server) for server in servers)
-    assert b"refused while keys move" in client.command("MOVE", "key", 1)
-    assert b"refused while keys move" in client.command("COPY", "key", "other", "DB", 1)
+    assert b"reaches another database" in client.command("MOVE", "key", 1)
+    assert b"reaches another database" in client.command("COPY", "key", "other", "DB", 1)
 
 
 def routed(protocol, route, **pools):

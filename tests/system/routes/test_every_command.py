@@ -41,6 +41,13 @@ def spellings(requests, text: str, key: str) -> list:
     return list(found.values())
 
 
+def is_comparable(tree: Node, words: tuple) -> bool:
+    """A `ttl` route changes what EXPIRE's conditions find, and the keys of SORT's patterns are not read back from memcached."""
+    if tree.kind == "ttl":
+        return name_of(words) != "expire" or len(words) == 3
+    return tree.kind != "bridge" or name_of(words) != "mset" or "#" not in words[1]
+
+
 def redis_steps(tree: Node, unknown: frozenset = frozenset()) -> list:
     """Leaves out the commands in `unknown`, which the reference server lacks."""
     requests = redis_recipes.RedisRequests(random.Random(1), tree, False, frozenset(ROWS))
@@ -49,7 +56,7 @@ def redis_steps(tree: Node, unknown: frozenset = frozenset()) -> list:
         key = "{a}%s1" % letter
         steps.append(Send(0, tuple(requests.expand(redis_recipes.TYPES[letter][0], key))))
         steps += [Send(0, commands) for commands in spellings(requests, text, key) if name_of(commands[-1]) not in unknown
-                  and not (tree.kind == "ttl" and name_of(commands[0]) == "expire" and len(commands[0]) > 3)]
+                  and is_comparable(tree, commands[0])]
     steps += [Send(0, (("WATCH", "{a}s1"), Transaction((("SET", "{a}s1", "v"),), end))) for end in ("EXEC", "DISCARD")]
     heard = tuple(command for commands in spellings(requests, redis_recipes.FOR_SUBSCRIBERS, "{a}s1") for command in commands)
     return steps + [Listen(0, *requests.expand(recipe), heard) for recipe in redis_recipes.SUBSCRIPTIONS]

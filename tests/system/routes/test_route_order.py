@@ -89,7 +89,7 @@ def test_a_client_reads_its_own_delete(memcached_route, cache):
 
 @pytest.mark.parametrize("route, command", [
     ("{failover: {children: [a, b]}}", "RPUSH l x"), ("{split: {child_a: a, child_b: b}}", "RPUSH l x"),
-    ("{allsync: {children: [a, b]}}", "XADD s * f v"), ("{readwrite: {read: b, write: a}}", "INCR n"), 
+    ("{allsync: {children: [a, b]}}", "XADD s * f v"), ("{readwrite: {read: b, write: a}}", "INCR n"),
     ("{failover: {children: [a], shuffle: true}}", "GET k")])
 def test_a_pipeline_that_needs_no_order_reaches_its_server_at_once(redis_route, route, command):
     routed = redis_route(route)

@@ -43,14 +43,16 @@ void refuse_ring_without_convergence(Side& side) {
   }
 }
 
-/// SCAN sees only one child of a warmup or levels route, and a read there fills a child. Only such
-/// a route refuses a blocking command in these words. The probe's id is invalid, so it never waits.
+/// SCAN sees only one child of a warmup or levels route, and a read there fills a child. Such a
+/// route names itself when it refuses a blocking command. The probe's id is invalid, so it never
+/// waits.
 void refuse_tiered_route(Side& side) {
   const std::string reply =
       side.call(0, {"XREAD", "BLOCK", "1", "STREAMS", "kvferry:probe", "none"});
   if (reply.empty()) {
     side.reject("a test read", reply);
-  } else if (reply.starts_with("-ERR kvferry: warmup and levels routes")) {
+  } else if (reply.starts_with("-ERR kvferry: ") && (reply.find("warmup") != std::string::npos ||
+                                                     reply.find("levels") != std::string::npos)) {
     side.fail(SideFailure::Permanent,
               "it has a warmup or levels route, which lists only one child's keys; wait until the "
               "route is removed, or give the address of a pool that has all keys");

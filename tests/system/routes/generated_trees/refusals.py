@@ -8,7 +8,7 @@ REFUSALS = {
     "keys apart": r"CROSSSLOT",
     "pool": r"is refused by the proxy|a command for all servers cannot run inside|SELECT was refused"
             r"|is not allowed inside a transaction|option of SORT denied",
-    "bridge": r"memcached has no |cannot be translated for memcached|bridge to Redis does not",
+    "bridge": r"memcached has no |cannot be translated for memcached|bridge to Redis does not|not support subscriptions",
     "rate limit": r"rate limit",
 }
 # No tree may refuse these for one key in database 0, unless its rate limit is reached.
