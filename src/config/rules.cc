@@ -10,6 +10,7 @@
 #include "config/choices.h"
 #include "config/keys/key_table.h"
 #include "config/pools/credentials_reader.h"
+#include "config/pools/diversion_rules.h"
 #include "config/pools/topology_rules.h"
 #include "config/syntax/address_text.h"
 #include "proxy/placement/server_label.h"
@@ -251,7 +252,13 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
     reader.fail(value_or_name(pool, "on_down"), "E-range", "on_down",
                 "'on_down: pool' contradicts 'auth_mode: passthrough': the gutter's servers have "
                 "not authenticated the clients",
-                "write on_down: keep, rehash or next");
+                "write on_down: keep");
+  } else if (is_diverted_by_ejection(pool.config) &&
+             pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough) {
+    reader.fail(key_or_name(pool, "auth_mode"), "E-range", "auth_mode",
+                "'auth_mode: passthrough' cannot be used in a pool that ejects servers: kvferry "
+                "has no login with which to delete the outdated keys of a server that returns",
+                "write on_down: keep, or auth_mode: proxy");
   } else if (gutter != nullptr) {
     reader.refer_to_pool(*gutter->value, pool.config.is_redis(), PoolUse::Gutter);
   }

@@ -52,8 +52,12 @@ constexpr IdleRule kIdleRules[] = {
                pool.config.options.redis.auth_mode == backend::AuthMode::Passthrough);
      },
      "beside 'server_auth' in a pool that checks no client's password"},
+    // A pool without listeners may be the child of a failover route, which diverts its keys too.
     {"delete_log_size delete_log_overflow",
-     [](const PoolDraft& pool) { return !pool.config.options.delete_log.is_on(); },
+     [](const PoolDraft& pool) {
+       return !pool.config.options.delete_log.is_on() && !pool.listeners.empty() &&
+              !backend::diverts_keys(pool.config.options);
+     },
      "without 'delete_log'"},
     {"gutter_ttl", [](const PoolDraft& pool) { return pool.config.options.gutter.pool.empty(); },
      "without 'gutter'"},

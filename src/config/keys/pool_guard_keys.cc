@@ -24,7 +24,8 @@ constexpr Binding<Pool> kDeleteLogField{
     read_field<Pool, &PoolConfig::options, &backend::PoolOptions::delete_log, Member>,
     [](const PoolConfig& pool, const Writer& writer) {
       const backend::DeleteLogOptions& log = pool.options.delete_log;
-      return log.is_on() ? writer.value(log.*Member) : YamlValue();
+      const bool is_set = log.is_on() || log.*Member != backend::DeleteLogOptions().*Member;
+      return is_set ? writer.value(log.*Member) : YamlValue();
     }};
 
 constexpr Key<Pool> kGuardKeys[] = {
@@ -43,14 +44,17 @@ constexpr Key<Pool> kGuardKeys[] = {
     {{.name = "delete_log",
       .type = ValueType::Text,
       .doc = "Directory for the deletes that a server has missed, which are replayed before it "
-             "serves again. Use it only for caches."},
+             "serves again. A pool that diverts keys also keeps its diverted writes there, so that "
+             "they survive a restart of the proxy. Use it only for caches."},
      kDeleteLogField<&backend::DeleteLogOptions::directory>},
     {{.name = "delete_log_size",
       .type = ValueType::Bytes,
       .least = 4096,
       .most = std::int64_t{1} << 36,
       .default_text = "16mb",
-      .doc = "Maximum size of each server's delete log."},
+      .doc = "Maximum size of each log of keys, on disk or in memory. A full log fails further "
+             "diverted writes. Each 4mb lengthen the [settling](routes.md#a-server-returns) by a "
+             "second."},
      kDeleteLogField<&backend::DeleteLogOptions::bytes_max>},
     {{.name = "delete_log_overflow",
       .type = ValueType::Enum,
@@ -58,7 +62,8 @@ constexpr Key<Pool> kGuardKeys[] = {
       .doc =
           "If a delete log overflows or is damaged, `flush` empties the server, and `hold` keeps "
           "it out until the log file is removed. `auto` is `hold` for Redis without "
-          "`on_return: flush`, and otherwise `flush`.",
+          "`on_return: flush`, and otherwise `flush`. In a pool that diverts keys, only `flush` or "
+          "`on_return: flush` lets a log overflow.",
       .choices = kOnOverflowWords},
      kDeleteLogField<&backend::DeleteLogOptions::overflow>},
     {{.name = "client_max_age",

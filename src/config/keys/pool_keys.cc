@@ -195,7 +195,8 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .most = kDayMillis,
       .default_text = "30s",
       .doc = "Time that a failed server receives no requests. It does not apply with the defaults "
-             "of `on_down`, `on_return` and `return_hold`.",
+             "of `on_down`, `on_return` and `return_hold`, or where a server "
+             "[settles](routes.md#a-server-returns).",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::retry_timeout>},
     {{.name = "server_failure_limit",
@@ -295,8 +296,11 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "keep",
       .hint = "for another pool write on_down: pool, and name that pool in gutter:",
       .doc = "Policy for a failed server's keys: `keep` fails them until it answers again, "
-             "`rehash` redistributes all keys, `next` moves only these to the next server, and "
-             "`pool` uses `gutter`. "
+             "`next` moves them to the next server, and `pool` uses `gutter`. `rehash` "
+             "redistributes all keys in a twemproxy file, and otherwise means `next`. These "
+             "three are for caches: a server that returns "
+             "[serves no replaced value](routes.md#a-server-returns), unless only some proxies "
+             "can reach it, or a proxy without `delete_log` has restarted meanwhile. "
              "`refuse`, for memcached, fails them until its health checks pass, but at least for "
              "`server_retry_timeout`.",
       .choices = kOnDownWords,

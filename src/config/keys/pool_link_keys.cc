@@ -71,8 +71,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kHourMillis,
       .default_text = "0s",
       .doc = "Interval between health checks (`PING` or `version`); 0s checks only new and failed "
-             "servers, or all once a second in a pool with replicas. A loading server is "
-             "unhealthy."},
+             "servers, or all once a second in a pool that has replicas or diverts keys. A "
+             "loading server is unhealthy."},
      kOptionField<&backend::PoolOptions::check_interval>},
     {{.name = "check_timeout",
       .type = ValueType::Duration,
@@ -106,7 +106,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .type = ValueType::Enum,
       .default_text = "serve",
       .doc = "`flush` empties a recovered server (`flush_all`, or `FLUSHDB` on the pool's "
-             "databases) to remove stale values. Use it only for caches.",
+             "databases) if a write of this proxy has failed there. A pool that diverts keys "
+             "flushes only when their log overflows. Use it only for caches.",
       .choices = kOnReturnWords},
      kOptionField<&backend::PoolOptions::on_return>},
     {{.name = "slow_client_timeout",

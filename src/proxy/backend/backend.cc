@@ -5,6 +5,7 @@
 
 #include "core/net/tls_context.h"
 #include "proxy/backend/deletes/delete_log.h"
+#include "proxy/backend/deletes/failed_writes.h"
 #include "proxy/backend/redirect.h"
 #include "proxy/backend/server_credentials.h"
 
@@ -56,7 +57,7 @@ Link& Backend::link_for(const Call& call) {
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
-  if (is_withheld() && !call.origin.is_delete) [[unlikely]] {
+  if (is_withheld() && !passes_withheld(call)) [[unlikely]] {
     why = kWithheld;
     return nullptr;
   }
@@ -76,7 +77,7 @@ void Backend::forward(Call& call, std::string_view bytes) {
   Failure why;
   Link* link = admit(call, why);
   if (link == nullptr) {
-    refuse(call, why);
+    refuse(call, why, bytes);
     return;
   }
   stats_->bytes_sent.add(bytes.size());
@@ -88,6 +89,27 @@ void Backend::forward(Call& call, std::string_view bytes) {
 void Backend::refuse(Call& call, const Failure& failure) {
   stats_->failures[static_cast<std::size_t>(failure.kind)].add(1);
   call::fail(call, failure_line(failure), failure.summary());
+}
+
+void Backend::refuse(Call& call, const Failure& failure, std::string_view request) {
+  if (notes_failed_requests()) {
+    on_request_failed(call, request, failure);
+  }
+  refuse(call, failure);
+}
+
+bool Backend::notes_failed_requests() const {
+  return FailedWrites::are_wanted(options());
+}
+
+/// A write that the pending log has kept back is not logged, or the replay could never end.
+void Backend::on_request_failed(const Call& call, std::string_view request,
+                                const Failure& failure) {
+  if (failure.detail != kWithheld.detail) {
+    FailedWrites(options(), setup_.health, setup_.delete_log,
+                 KeyUses::of_sent(options().protocol, call, request, setup_.database))
+        .note(failure.summary());
+  }
 }
 
 std::string Backend::failure_line(const Failure& failure) const {
@@ -109,6 +131,12 @@ Link* Backend::free_upload_link() {
 
 void Backend::start_upload(Call& call, std::string_view line) {
   call.answerer = answerer_;
+  if (notes_failed_requests() && (!is_withheld() || passes_withheld(call))) {
+    // An exclusive link does not keep the request.
+    FailedWrites(options(), setup_.health, setup_.delete_log,
+                 KeyUses::of_sent(options().protocol, call, line, setup_.database))
+        .watch(call);
+  }
   Link* link = waiting_.empty() ? free_upload_link() : nullptr;
   if (link != nullptr) {
     if (admit_upload(*link, call)) {
@@ -127,7 +155,7 @@ void Backend::start_upload(Call& call, std::string_view line) {
 }
 
 bool Backend::admit_upload(Link& link, Call& call) {
-  if (is_withheld() && !call.origin.is_delete) {
+  if (is_withheld() && !passes_withheld(call)) {
     call.body_sink = nullptr;
     refuse(call, kWithheld);
     return false;

@@ -92,6 +92,7 @@ class Backend final : public LinkHost, public call::BodySink {
     std::shared_ptr<ConnectRate> connect_rate{};  // Null: no limit.
     RedirectHandler* redirects = nullptr;         // Outlives the backend. May be null.
     std::shared_ptr<DeleteLog> delete_log{};      // Null: missed deletes are not logged.
+    std::uint32_t database = 0;                   // The Redis database that the greeting selects.
   };
   /// `loop` and `events` must outlive the backend.
   Backend(Setup setup, net::Loop& loop, PoolEvents& events, std::uint64_t random_seed);
@@ -108,6 +109,8 @@ class Backend final : public LinkHost, public call::BodySink {
   void start_upload(call::Call& call, std::string_view line);
   /// Answers `call` with the error line of `failure` and counts it.
   void refuse(call::Call& call, const Failure& failure);
+  /// The same, after admit() has refused `call`, which would have sent `request`.
+  void refuse(call::Call& call, const Failure& failure, std::string_view request);
 
   /// Applies a new setup. Links to an old address drain, and the number of links is adjusted.
   void configure(Setup setup);
@@ -163,6 +166,9 @@ class Backend final : public LinkHost, public call::BodySink {
   }
   bool may_pass() override { return breaker_.is_closed() || breaker_.admit(); }
   bool is_withheld() const override;
+  bool notes_failed_requests() const override;
+  void on_request_failed(const call::Call& call, std::string_view request,
+                         const Failure& failure) override;
   bool secure(net::Stream& stream) override;
   const Greeting& greeting() const override { return setup_.greeting; }
   void on_version_told(bool has_version) override {

@@ -70,6 +70,9 @@ class BackendHealth {
   bool is_down() const noexcept {
     return is_down_.load(std::memory_order_acquire) || order() != Order::None;
   }
+  /// Whether a write for the backend has failed since its last flush, for OnReturn::Flush.
+  bool has_missed_write() const noexcept { return has_missed_write_.load(); }
+  void set_missed_write(bool has_missed) noexcept { has_missed_write_.store(has_missed); }
   std::uint32_t failures() const noexcept { return failures_.load(std::memory_order_relaxed); }
   void set_failure_limit(std::uint32_t limit) noexcept {
     failure_limit_.store(limit, std::memory_order_relaxed);
@@ -81,6 +84,7 @@ class BackendHealth {
   std::atomic<Contact> contact_{Contact::Untried};
   std::atomic<std::uint32_t> failures_{0};
   std::atomic<bool> is_down_{false};
+  std::atomic<bool> has_missed_write_{false};
   std::atomic<Order> order_{Order::None};
   std::atomic<std::uint32_t> failure_limit_;
 };

@@ -7,6 +7,7 @@
 
 #include "core/base/check.h"
 #include "core/call/tracer.h"
+#include "proxy/backend/deletes/key_uses.h"
 
 namespace kvferry::backend {
 
@@ -391,7 +392,7 @@ void Link::on_up() {
   // because a read could return the deleted value.
   for (const Call* call = host_.is_withheld() ? calls_.front() : nullptr; call != nullptr;
        call = call->next_at_target) {
-    if (!call->origin.is_delete) {
+    if (!passes_withheld(*call)) {
       dialer_.end_backoff();
       fail(Failure{.kind = FailureKind::Draining, .detail = kWithheld.detail});
       return;

@@ -81,6 +81,11 @@ class LinkHost {
   virtual bool may_pass() { return true; }
   /// Whether the server has missed deletes, and must receive no other request until their replay.
   virtual bool is_withheld() const { return false; }
+  /// Whether the host wants on_request_failed().
+  virtual bool notes_failed_requests() const { return false; }
+  /// Reports that `call`, which has sent or queued `request`, is about to fail.
+  virtual void on_request_failed(const call::Call& /*call*/, std::string_view /*request*/,
+                                 const Failure& /*failure*/) {}
   /// Starts TLS on a new connection if the pool uses it. Returns false if that fails.
   virtual bool secure(net::Stream& stream) = 0;
   virtual const Greeting& greeting() const = 0;
@@ -327,6 +332,8 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   void expire_front();
   void expire_replies();
   void give_up(call::Call& call);
+  /// Reports the requests that have waited for `limit`, before they fail.
+  void note_timeouts(base::Millis limit);
   void note_lateness();
   base::Millis call_time_max() const;
   base::Millis debt_age() const;
@@ -350,10 +357,11 @@ class Link final : public net::StreamHandler, public call::ReplySource, public c
   std::uint64_t kept_from_ = 0;    // Where kept_ begins.
   std::uint32_t inflight_ = 0;
   std::uint8_t obstacles_ = 0;
-  bool is_in_reply_ = false;    // A reply has begun and not ended.
-  bool is_passed_on_ = false;   // A part of it has reached the front call's sink.
-  bool is_discarding_ = false;  // The front call's sink has discarded its reply.
-  bool owes_word_ = false;      // Call on_link_proven() when the next reply arrives.
+  bool is_in_reply_ = false;         // A reply has begun and not ended.
+  bool is_passed_on_ = false;        // A part of it has reached the front call's sink.
+  bool is_discarding_ = false;       // The front call's sink has discarded its reply.
+  bool is_reply_a_failure_ = false;  // The present reply does not prove the server's health.
+  bool owes_word_ = false;           // Call on_link_proven() when the next reply arrives.
   bool is_delivering_ = false;
   bool is_retired_ = false;
   bool is_upload_paused_ = false;

@@ -9,17 +9,50 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "core/base/check.h"
 #include "proxy/backend/link.h"
 #include "proxy/backend/sent_requests.h"
+#include "proxy/backend/unanswered_requests.h"
 
 namespace kvferry::backend {
 
 using call::Call;
 using call::ReplyPart;
 using memcache::ReplyCode;
+
+namespace {
+
+/// Copies the requests of a failing link for a host that wants to know which of them are lost.
+class FailingRequests {
+ public:
+  FailingRequests(Link& link, LinkHost& host) : host_(host) {
+    if (host.notes_failed_requests()) {
+      UnansweredRequests requests(link);
+      while (const Call* const call = requests.next()) {
+        requests_.emplace(call, requests.copy());
+      }
+    }
+  }
+
+  /// `front` and the calls that are queued behind it are about to fail.
+  void report(const Call* front, const Failure& failure) const {
+    for (const Call* call = front; call != nullptr; call = call->next_at_target) {
+      if (const auto found = requests_.find(call); found != requests_.end()) {
+        host_.on_request_failed(*call, found->second, failure);
+      }
+    }
+  }
+
+ private:
+  LinkHost& host_;
+  std::unordered_map<const Call*, std::string> requests_;
+};
+
+}  // namespace
 
 void Link::fail(const Failure& failure, bool is_front_damaged) {
   // A rejected login is the server's failure, whereas a failed check only shows a stale connection.
@@ -31,6 +64,7 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
   }
   const bool is_reply_cut = is_passed_on_ && is_in_reply_;
   dialer_.on_failed(failure);
+  const FailingRequests failing(*this, host_);
   Remains remains = take_remains();
   const std::uint64_t begin = answered_to_;
   const std::uint64_t sent_to = remains.is_known ? begin + remains.sent.size() : written_;
@@ -66,6 +100,7 @@ void Link::fail(const Failure& failure, bool is_front_damaged) {
       arm_deadline();
     }
   }
+  failing.report(lost.front(), failure);
   answer_lost(lost, failure, sent_to, is_reply_cut);
   if (had_calls && calls_.empty()) {
     host_.on_link_empty(*this);

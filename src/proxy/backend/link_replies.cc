@@ -240,12 +240,14 @@ void Link::on_call_answered(Call& call) {
 }
 
 void Link::on_sign_of_life() {
-  owes_word_ = false;
+  owes_word_ = std::exchange(is_reply_a_failure_, false);
   dialer_.on_proven();
   if (is_holding()) {
     send_held();
   }
-  host_.on_link_proven(*this);
+  if (!owes_word_) {
+    host_.on_link_proven(*this);
+  }
 }
 
 void Link::resume(Call& call) {

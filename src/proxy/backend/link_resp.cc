@@ -64,6 +64,14 @@ bool refuses_connection(GreetingRefusal refusal, const call::Call& call,
                          redis::command(call.redis_command).key_rule != redis::KeyRule::Script);
 }
 
+/// twemproxy ejects a server for these errors. A pool under the rules of diversion has health
+/// checks instead, so that a full server keeps its keys.
+bool counts_towards_ejection(const PoolOptions& options, std::string_view error) {
+  return diverts_keys(options) && !options.diversion.by_ejection &&
+         (error.starts_with("-LOADING ") || error.starts_with("-BUSY ") ||
+          error.starts_with("-OOM "));
+}
+
 /// Returns whether `chunk` ends one of a call's replies and more will follow. It then clears
 /// `is_last` and decrements `reply_count`, which shows the sink that a reply has ended.
 bool count_off_reply(call::Call& call, memcache::ReplyChunk& chunk) {
@@ -151,6 +159,10 @@ bool Link::fail_if_refused(const Call& call, std::string_view error) {
   if (refuses_connection(refusal, call, host_.options().redis, dialer_.is_proven())) {
     fail(handshake_failure(refusal, error));
     return true;
+  }
+  if (use_ == Use::Shared && counts_towards_ejection(host_.options(), error)) {
+    owes_word_ = is_reply_a_failure_ = true;
+    host_.on_link_failed(*this, {.kind = FailureKind::Down, .evidence = error});
   }
   host_.on_error_reply(*calls_.front(), error);
   return false;

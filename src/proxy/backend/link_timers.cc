@@ -10,6 +10,7 @@
 
 #include "core/base/check.h"
 #include "proxy/backend/link.h"
+#include "proxy/backend/unanswered_requests.h"
 
 namespace kvferry::backend {
 
@@ -99,9 +100,21 @@ void Link::on_deadline() {
   }
 }
 
+void Link::note_timeouts(Millis limit) {
+  if (limit.count() == 0 || !host_.notes_failed_requests()) {
+    return;
+  }
+  UnansweredRequests requests(*this);
+  for (const Call* call = requests.next(); call != nullptr && age(call->sent_at_ms) >= limit;
+       call = requests.next()) {
+    host_.on_request_failed(*call, requests.copy(), {.kind = FailureKind::Timeout});
+  }
+}
+
 /// Fails the calls that have timed out while waiting for a connection.
 void Link::expire_unsent() {
   const bool had_calls = !calls_.empty();
+  note_timeouts(limits_.queue);
   while (!is_connected() && !calls_.empty() && limits_.queue.count() != 0 &&
          age(calls_.front()->sent_at_ms) >= limits_.queue) {
     Call& call = *calls_.pop_front();
@@ -147,6 +160,7 @@ void Link::expire_replies() {
   };
   if (is_late()) {
     note_lateness();
+    note_timeouts(limits_.reply);
   }
   while (is_late()) {
     give_up(*calls_.front());

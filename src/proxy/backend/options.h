@@ -125,14 +125,33 @@ struct GutterOptions {
   friend bool operator==(const GutterOptions&, const GutterOptions&) = default;
 };
 
+/// Another pool that may receive this pool's keys: its gutter, or a later child of a failover.
+struct StandInPool {
+  std::string name;
+  Protocol protocol = Protocol::Memcached;
+
+  friend bool operator==(const StandInPool&, const StandInPool&) = default;
+};
+
+/// The ways in which the pool's keys are diverted under the rules of proxy/pool/diversion.h. These
+/// are no settings, but follow from the whole configuration.
+struct DiversionOptions {
+  bool by_ejection = false;  // By `on_down`.
+  bool by_failover = false;  // By a route above the pool.
+  std::vector<StandInPool> stand_ins{};
+
+  bool is_on() const noexcept { return by_ejection || by_failover; }
+  friend bool operator==(const DiversionOptions&, const DiversionOptions&) = default;
+};
+
 /// What happens to a server whose delete log has lost records: it is flushed, or it serves nothing
 /// until the log file is removed. Auto flushes memcached servers, and those under OnReturn::Flush.
 enum class OnOverflow : std::uint8_t { Auto, Flush, Hold };
 
 /// The logs of the deletes that the pool's servers have missed (deletes/README.md).
 struct DeleteLogOptions {
-  std::string directory;                              // Empty: missed deletes are not logged.
-  std::uint64_t bytes_max = std::uint64_t{16} << 20;  // Per server.
+  std::string directory;                              // Empty: logs, if any, are in memory.
+  std::uint64_t bytes_max = std::uint64_t{16} << 20;  // Per log.
   OnOverflow overflow = OnOverflow::Auto;
 
   bool is_on() const noexcept { return !directory.empty(); }
@@ -200,6 +219,7 @@ struct PoolOptions {
   TopologyOptions topology;
   ReadOptions reads;
   DeleteLogOptions delete_log;
+  DiversionOptions diversion;
 
   friend bool operator==(const PoolOptions&, const PoolOptions&) = default;
 };
@@ -209,6 +229,11 @@ struct PoolOptions {
 inline bool returns_by_itself(const PoolOptions& options) {
   return options.on_down == OnDown::Keep && options.on_return == OnReturn::Serve &&
          options.return_hold.count() == 0;
+}
+
+/// Returns whether another server or pool receives the keys of an ejected backend.
+inline bool diverts_keys(const PoolOptions& options) {
+  return options.on_down != OnDown::Keep && options.on_down != OnDown::Refuse;
 }
 
 }  // namespace kvferry::backend

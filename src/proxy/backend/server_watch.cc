@@ -65,6 +65,9 @@ std::optional<SteadyTime> ServerWatch::next_check(SteadyTime now) const noexcept
     const Millis wait = has_interval ? std::min(rules_.interval, kHeldInterval) : kHeldInterval;
     return std::max(now, std::min(checked_at_ + wait, held_until));
   }
+  if (state_ != State::In && rules_.out_interval.count() != 0) {
+    return std::max(now, checked_at_ + rules_.out_interval);
+  }
   return std::max(now, checked_at_ + (has_interval ? rules_.interval : out_time_));
 }
 

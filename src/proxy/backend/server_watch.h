@@ -41,6 +41,7 @@ class ServerWatch {
     base::Millis hold{0};      // How long it must be healthy before it is used.
     std::uint32_t rise = 2;
     std::uint32_t fall = 3;
+    base::Millis out_interval{0};  // If not 0, it replaces `interval` while the server is Out.
   };
 
   /// The server starts as In.

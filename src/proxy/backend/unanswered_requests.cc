@@ -64,7 +64,8 @@ void UnansweredRequests::gather() {
   }
   net::Stream& stream = *link_.stream_;
   const auto has_all = [&] {
-    const std::size_t bytes = link_.kept_.size() + sending_.size() + stream.output().size();
+    const std::size_t bytes =
+        link_.kept_.size() + sending_.size() + stream.output().size() + link_.held_.size();
     return link_.kept_from_ + bytes == link_.written_;
   };
   if (!has_all() && (link_.use_ == Link::Use::Shared || link_.host_.keeps_uploads())) {
@@ -81,6 +82,7 @@ void UnansweredRequests::gather() {
     add_runs(link_.kept_);
     add_runs(sending_);
     add_runs(stream.output());
+    add_runs(link_.held_);
   }
 }
 

@@ -41,7 +41,6 @@ class ReliableDeletes::Operation final : public call::ReplySink {
   struct Records {
     std::size_t begin = 0;
     std::size_t end = 0;
-    std::size_t count = 0;
   };
   /// Whether the client receives a part's reply.
   enum class Reply : std::uint8_t { Wanted, Dropped };
@@ -138,7 +137,7 @@ ReliableDeletes::Operation::Records ReliableDeletes::Operation::pack(
   for (const Key& key : keys) {
     backend::pack_delete({.kind = kind, .database = database, .key = key.text}, records_);
   }
-  return {.begin = offset, .end = records_.size(), .count = keys.size()};
+  return {.begin = offset, .end = records_.size()};
 }
 
 call::Call& ReliableDeletes::Operation::add_part(std::uint32_t server, const Records& records,
@@ -192,7 +191,7 @@ void ReliableDeletes::Operation::log(std::uint32_t server, const Records& record
   if (server != placement::kNoServer && records.begin != records.end) {
     snapshot_->delete_logs[server]->append(
         std::string_view(records_).substr(records.begin, records.end - records.begin),
-        records.count, snapshot_->options.delete_log.bytes_max);
+        backend::log_limit_of(snapshot_->options));
   }
 }
 
@@ -341,7 +340,6 @@ bool ReliableDeletes::send(const Path<redis::Request>& path, call::Call& call,
       operation.reach_home(path, key, records, part);
       server = key.server;
       all.end = records.end;
-      all.count += records.count;
     });
     return true;
   });

@@ -8,6 +8,9 @@
 // The last case arises because rehashing may move keys between healthy servers. The client gets its
 // reply only when every server concerned has run the delete or has it in its log.
 //
+// In a pool under the rules of diversion.h, diverted_keys.h takes the last two cases over, for
+// deletes and for all other writes.
+//
 // Lifetime: outstanding deletes do not refer to this object or to the pool.
 // Threads:  one worker.
 #pragma once

@@ -36,6 +36,8 @@ struct SharedSubscriptionCounts;
 
 namespace kvferry::pool {
 
+struct Diversion;
+
 /// A shard of a pool that has a topology source. Its primary has the shard's own index.
 struct SnapshotShard {
   std::string name;  // Stays the same over a failover; empty if the shard has no such name.
@@ -53,9 +55,20 @@ struct PoolSnapshot {
   std::vector<std::uint32_t> spares;  // The indexes of a cluster's primaries without slots.
   /// Selects a shard.
   std::shared_ptr<const placement::Placement> placement;
-  /// The placement while no server is ejected. It is null unless the pool has a `delete_log`.
+  /// The placement while no server is ejected. It is null unless the pool has a `delete_log`, and
+  /// equals `placement` if `diversion` looks after the homes of keys.
   std::shared_ptr<const placement::Placement> home_placement;
-  std::vector<std::shared_ptr<backend::DeleteLog>> delete_logs;  // Then one per server.
+  /// Null unless options.diversion is on, and a server is absent or has just returned.
+  std::shared_ptr<const Diversion> diversion;
+  /// The deletes that each shard has missed. Empty without a `delete_log` or options.diversion.
+  std::vector<std::shared_ptr<backend::DeleteLog>> delete_logs;
+  /// The keys that diverted writes have left behind (leftover_sweep.h).
+  struct Leftovers {
+    std::shared_ptr<backend::DeleteLog> of_others;     // Those of other shards on this one.
+    std::shared_ptr<backend::DeleteLog> in_stand_ins;  // This shard's, in other pools.
+  };
+  std::vector<Leftovers> leftovers;                   // One per shard if options.diversion is on.
+  std::shared_ptr<std::atomic<bool>> is_sweep_taken;  // Null if `leftovers` is empty.
   std::vector<net::Address> addresses;  // One per server; unset while a name has no address.
   std::vector<std::shared_ptr<backend::BackendHealth>> health;  // One per server.
   net::TlsContextPtr tls;                                       // Connect with tls_of().

@@ -1,9 +1,14 @@
 #include "proxy/route/failover_routes.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
+#include <vector>
 
+#include "core/call/reply_callbacks.h"
 #include "core/request/key_effect.h"
+#include "core/request/redis_answers.h"
+#include "proxy/route/failover_writes.h"
 
 namespace kvferry::route {
 
@@ -11,6 +16,9 @@ namespace {
 
 /// The value of RouteRun::mark for a request that only the first child may get.
 constexpr std::uint64_t kFirstOnly = 1;
+
+constexpr std::string_view kNoRoomForKeysError =
+    "UNAVAIL kvferry: no room to remember another key for the absent server; see delete_log_size";
 
 std::uint32_t child_of_try(const RouteRun& run, std::uint32_t number) {
   return run.order.empty() ? number : run.order[number];
@@ -86,7 +94,51 @@ bool FailoverRoute::may_go_on(RouteRun& run) {
                    : !may_repeat(run, child_of_try(run, run.tries - 1), setup().is_imitation)) {
     return false;
   }
-  return run.tries != 1 || spend_budget();
+  return (run.tries != 1 || spend_budget()) && keys_of_try(run, run.tries).reserve();
+}
+
+pool::FailedOverKeys FailoverRoute::keys_of_try(RouteRun& run, std::uint32_t number) const {
+  if (setup().is_imitation || !request::may_change(run.request())) {
+    return {};
+  }
+  std::vector<std::uint32_t> failed;
+  for (std::uint32_t i = 0; i < number; ++i) {
+    if (!run.is_ok(child_of_try(run, i))) {
+      failed.push_back(child_of_try(run, i));
+    }
+  }
+  const std::uint32_t later = child_of_try(run, number);
+  return failed_over_keys(run.request(), children(), failed, {&later, 1});
+}
+
+void FailoverRoute::answer_with(RouteRun& run, std::uint32_t child) const {
+  for (std::uint32_t i = 1; i < run.tries; ++i) {
+    if (run.is_ok(child_of_try(run, i))) {
+      keys_of_try(run, i).commit();
+    }
+  }
+  run.answer_with(child);
+}
+
+bool FailoverRoute::admits_on_later_pin(call::Call& call, const request::RedisCommandOrBlock& ask,
+                                        std::uint32_t child) {
+  request::RouteRequest request;
+  request.borrow(ask);
+  std::vector<std::uint32_t> failed(options_.shuffles ? std::min(child, options_.fixed_children)
+                                                      : child);
+  std::iota(failed.begin(), failed.end(), 0U);
+  pool::FailedOverKeys keys = failed_over_keys(request, children(), failed, {&child, 1});
+  if (!keys.reserve()) {
+    request::refuse_redis(call, refusal_line(ask, kNoRoomForKeysError));
+    return false;
+  }
+  call::watch_reply(call, [keys = std::move(keys)](const call::ReplyPart& part) {
+    // A transaction that a watched key has aborted gets a null.
+    if (part.is_first && part.code == memcache::ReplyCode::Value) {
+      keys.commit();
+    }
+  });
+  return true;
 }
 
 void FailoverRoute::shuffle(RouteRun& run) {
@@ -117,7 +169,7 @@ void FailoverRoute::go_on(RouteRun& run) {
       return;
     }
     if (const auto found = find_answer(run)) {
-      run.answer_with(*found);
+      answer_with(run, *found);
       return;
     }
   }
@@ -125,7 +177,7 @@ void FailoverRoute::go_on(RouteRun& run) {
 
 void FailoverRoute::on_wait_over(RouteRun& run) {
   if (const auto found = find_answer(run)) {
-    run.answer_with(*found);
+    answer_with(run, *found);
     return;
   }
   go_on(run);
@@ -171,7 +223,7 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
   for (std::uint32_t i = run.tries; i > 0; --i) {
     const std::uint32_t child = child_of_try(run, i - 1);
     if (run.is_ok(child)) {
-      run.answer_with(child);
+      answer_with(run, child);
       return;
     }
     if (!last && run.context().is_complete(child)) {
@@ -198,8 +250,18 @@ bool ZoneFailoverRoute::is_settled_locally(RouteRun& run) const {
          (run.request().is_redis() && (traits_of(run.request()) & first_only()) != 0);
 }
 
+pool::FailedOverKeys ZoneFailoverRoute::keys_of_others(RouteRun& run) const {
+  if (setup().is_imitation || run.is_ok(0) || !request::may_change(run.request())) {
+    return {};
+  }
+  std::vector<std::uint32_t> all(run.child_count());
+  std::iota(all.begin(), all.end(), 0U);
+  return failed_over_keys(run.request(), children(), std::span(all).first(1),
+                          std::span(all).subspan(1));
+}
+
 void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
-  if (run.tries != 0 || is_settled_locally(run)) {
+  if (run.tries != 0 || is_settled_locally(run) || !keys_of_others(run).reserve()) {
     answer(run);
     return;
   }
@@ -213,6 +275,12 @@ void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
 }
 
 void ZoneFailoverRoute::answer(RouteRun& run) const {
+  for (std::uint32_t i = 1; run.tries != 0 && i < run.child_count(); ++i) {
+    if (run.is_ok(i)) {
+      keys_of_others(run).commit();
+      break;
+    }
+  }
   // The first zone that has run a write decides, so that two clients cannot both get one lock.
   for (std::uint32_t i = 0; !may_miss(run.request()) && i < run.child_count(); ++i) {
     if (run.is_ok(i)) {

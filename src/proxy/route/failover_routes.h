@@ -1,5 +1,6 @@
 // These routes try other children when one returns an error or, optionally, a miss. A write goes on
-// only if may_repeat_write() allows it.
+// only if may_repeat_write() allows it, and if the failed children have room to remember its keys
+// (failover_writes.h).
 //
 // Source:    docs/routelib.md, "Routes" (route_failover and route_zfailover).
 // Threads:   They are used on one worker.
@@ -8,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "proxy/pool/failed_over_keys.h"
 #include "proxy/route/final_error.h"
 #include "proxy/route/route_spec.h"
 #include "proxy/route/waiting_route.h"
@@ -54,6 +56,12 @@ class FailoverRoute final : public WaitingRoute {
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
 
+  bool admits_on_later_pin(call::Call& call, const request::RedisCommandOrBlock& ask,
+                           std::uint32_t child) override;
+
+  /// Returns the keys that the try with that number writes in place of the failed ones before it.
+  pool::FailedOverKeys keys_of_try(RouteRun& run, std::uint32_t number) const;
+  void answer_with(RouteRun& run, std::uint32_t child) const;
   bool may_go_on(RouteRun& run);
   void go_on(RouteRun& run);
   bool spend_budget();
@@ -86,6 +94,7 @@ class ZoneFailoverRoute final : public WaitingRoute {
   void on_wait_over(RouteRun& run) override;
   void answer(RouteRun& run) const;
   bool is_settled_locally(RouteRun& run) const;
+  pool::FailedOverKeys keys_of_others(RouteRun& run) const;
 
   bool goes_on_after_miss_;
   FinalErrors final_errors_;

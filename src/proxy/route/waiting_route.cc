@@ -278,7 +278,8 @@ class WaitingRoute::Pin final : public call::RedisPin {
     }
     if (!pins_->chosen || (may_write && runs_all_)) {
       route_.take_run().begin(call, ask, pins_);
-    } else {
+    } else if (!may_write || *pins_->chosen == 0 ||
+               route_.admits_on_later_pin(call, ask, *pins_->chosen)) {
       ask.send(call, chosen());
     }
   }

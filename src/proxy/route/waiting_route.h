@@ -152,6 +152,14 @@ class WaitingRoute : public NativeRoute {
   virtual void on_wait_over(RouteRun& run) = 0;
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
 
+  /// Precedes a transaction that goes to the pin of a `child` other than the first, without a run.
+  /// Returns false if it has answered `call`.
+  virtual bool admits_on_later_pin(call::Call& /*call*/,
+                                   const request::RedisCommandOrBlock& /*ask*/,
+                                   std::uint32_t /*child*/) {
+    return true;
+  }
+
   /// Returns a pin over `first`, a pin of the first child. Its transaction or its blocking command
   /// gets a run.
   call::RedisPinPtr pin_first(call::RedisPinPtr first, call::PinUse use);

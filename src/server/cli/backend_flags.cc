@@ -288,6 +288,7 @@ base::Result<FlagConfig> describe_proxy(const config::Endpoint& listen,
   }
   config::YamlEntries pool;
   add_pool_key(pool, "listen", listener_text(listen));
+  add_pool_key(pool, "check_interval", "1s");
   const auto is_redis = [](const config::AddressScheme& scheme) {
     return scheme.protocol == "redis";
   };

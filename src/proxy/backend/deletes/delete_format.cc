@@ -1,6 +1,9 @@
 #include "proxy/backend/deletes/delete_format.h"
 
+#include <array>
+
 #include "core/protocol/memcache/request.h"
+#include "core/protocol/resp/request_writer.h"
 #include "proxy/placement/hash_crc.h"
 #include "proxy/placement/little_endian.h"
 
@@ -57,6 +60,22 @@ void pack_delete(const DeleteRecord& record, std::string& out) {
   out[begin + kKindOffset] = static_cast<char>(record.kind);
   store_little32(placement::hash_crc32a(std::string_view(out).substr(begin + kLengthOffset)),
                  &out[begin]);
+}
+
+void append_delete_command(const DeleteRecord& record, std::string& out) {
+  if (record.kind == DeleteRecord::Kind::RedisKey) {
+    resp::append_request(std::array<std::string_view, 2>{"DEL", record.key}, out);
+  } else if (record.kind == DeleteRecord::Kind::Base64Key) {
+    out.append("md ").append(record.key).append(" b\r\n");
+  } else if (record.key == "noreply") {
+    out.append(memcache::kDeleteOfNoreply);
+  } else {
+    out.append("delete ").append(record.key).append("\r\n");
+  }
+}
+
+std::size_t first_packed_size(std::string_view records) noexcept {
+  return kDeleteOverheadBytes + word_at(records, kLengthOffset);
 }
 
 ParsedDeletes parse_deletes(std::string_view bytes) {

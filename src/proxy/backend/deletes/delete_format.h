@@ -46,6 +46,21 @@ bool is_later_delete_format(std::string_view file) noexcept;
 /// Appends `record` to `out`, unless it is invalid.
 void pack_delete(const DeleteRecord& record, std::string& out);
 
+/// Appends the request that deletes the key of `record`, in the protocol of its kind.
+void append_delete_command(const DeleteRecord& record, std::string& out);
+
+/// Returns the size of the first of `records`, which pack_delete() has written.
+std::size_t first_packed_size(std::string_view records) noexcept;
+
+template <typename Use>
+void for_each_packed(std::string_view records, Use use) {
+  while (!records.empty()) {
+    const std::size_t size = first_packed_size(records);
+    use(records.substr(0, size));
+    records.remove_prefix(size);
+  }
+}
+
 struct ParsedDeletes {
   std::vector<DeleteRecord> records{};
   std::size_t size_bytes = 0;

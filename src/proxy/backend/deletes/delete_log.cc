@@ -34,7 +34,7 @@ struct flock lock_range(LockByte byte, short type) {
 
 bool set_lock(int file, LockByte byte, short type, int command = F_OFD_SETLK) {
   struct flock range = lock_range(byte, type);
-  while (fcntl(file, command, &range) != 0) {
+  while (file >= 0 && fcntl(file, command, &range) != 0) {
     if (errno != EINTR) {
       return false;
     }
@@ -135,6 +135,12 @@ std::string delete_log_path(const PoolOptions& pool, const placement::ServerOpti
          fmt::format("{}-{}{}.deletes", host, server.port, databases);
 }
 
+LogLimit log_limit_of(const PoolOptions& pool) {
+  return {.bytes_max = pool.delete_log.bytes_max,
+          .refuses = pool.diversion.is_on() && pool.on_return != OnReturn::Flush &&
+                     pool.delete_log.overflow != OnOverflow::Flush};
+}
+
 /// Locks the log against the other threads, and then against the other processes.
 class DeleteLog::Guard {
  public:
@@ -152,7 +158,7 @@ DeleteLog::DeleteLog(std::string path, base::Fd file, std::function<void()> on_p
     : path_(std::move(path)), file_(std::move(file)), on_pending_(std::move(on_pending)) {}
 
 DeleteLog::~DeleteLog() {
-  if (needs_sync_) {
+  if (needs_sync_ && file_.is_set()) {
     fdatasync(file_.get());
   }
 }
@@ -171,6 +177,12 @@ base::Result<std::shared_ptr<DeleteLog>> DeleteLog::open(const std::string& path
   return log;
 }
 
+std::shared_ptr<DeleteLog> DeleteLog::in_memory(std::function<void()> on_pending) {
+  std::shared_ptr<DeleteLog> log(new DeleteLog({}, base::Fd(), std::move(on_pending)));
+  log->memory_.assign(kDeleteLogHeader.begin(), kDeleteLogHeader.end());
+  return log;
+}
+
 base::Result<void> DeleteLog::check(const std::string& path) {
   if (!is_missing_path(path)) {
     const base::Result<base::Fd> file = open_existing_log(path);
@@ -186,17 +198,56 @@ base::Result<void> DeleteLog::check(const std::string& path) {
   return {};
 }
 
-bool DeleteLog::is_pending() const noexcept {
-  // Read the size before the flag, because refresh() writes them in the opposite order.
-  return (is_shared_ && size_of_file(file_.get()) != kEmptyLogBytes) || is_pending_;
+bool DeleteLog::has_file_changed() const noexcept {
+  return size_of_file(file_.get()) != kEmptyLogBytes;
+}
+
+std::uint64_t DeleteLog::size() const {
+  return file_.is_set() ? size_of_file(file_.get()) : memory_.size();
+}
+
+std::string DeleteLog::read_at(std::uint64_t offset, std::size_t bytes_max) const {
+  if (file_.is_set()) {
+    return read_log_at(file_.get(), offset, bytes_max);
+  }
+  const std::string_view all(memory_.data(), memory_.size());
+  return std::string(all.substr(std::min<std::uint64_t>(offset, all.size()), bytes_max));
+}
+
+int DeleteLog::write_end(std::uint64_t offset, std::string_view bytes, std::uint64_t bytes_max) {
+  if (file_.is_set()) {
+    return base::write_at(file_.get(), offset, bytes);
+  }
+  KVF_CHECK(offset == memory_.size());
+  if (const std::uint64_t wanted = offset + bytes.size(); wanted > memory_.capacity()) {
+    memory_.reserve(std::max(wanted, std::min(2 * offset, bytes_max)));
+  }
+  memory_.insert(memory_.end(), bytes.begin(), bytes.end());
+  return 0;
+}
+
+int DeleteLog::truncate(std::uint64_t size) {
+  index_ = RecordIndex();
+  read_to_ = 0;
+  if (file_.is_set()) {
+    return ftruncate(file_.get(), static_cast<off_t>(size)) == 0 ? 0 : errno;
+  }
+  memory_ = std::vector<char>(memory_.data(), memory_.data() + size);
+  return 0;
+}
+
+/// The replay of another process may be anywhere in the file, so a shared one gets every record.
+bool DeleteLog::awaits_replay(std::string_view record) const {
+  const std::optional<std::uint64_t> offset = index_.find(record);
+  return offset && *offset >= read_to_ && !is_shared_ && read_at(*offset, record.size()) == record;
 }
 
 std::uint64_t DeleteLog::inspect() {
   if (is_loss_unrecorded_) {
     return 0;
   }
-  const std::uint64_t size = size_of_file(file_.get());
-  if (size < kEmptyLogBytes || read_log_at(file_.get(), 0, kEmptyLogBytes) != kDeleteLogHeader) {
+  const std::uint64_t size = this->size();
+  if (size < kEmptyLogBytes || read_at(0, kEmptyLogBytes) != kDeleteLogHeader) {
     if (!loss_) {
       discard(size == 0 ? "it was found marked as lost" : "its header is damaged");
     }
@@ -213,30 +264,50 @@ void DeleteLog::discard(std::string reason) {
     ++counts_.losses;
   }
   is_pending_ = true;
-  is_loss_unrecorded_ = ftruncate(file_.get(), 0) != 0;
+  is_loss_unrecorded_ = truncate(0) != 0;
   needs_sync_ = true;
 }
 
-void DeleteLog::append(std::string_view records, std::size_t count, std::uint64_t bytes_max) {
+bool DeleteLog::append(std::string_view records, const LogLimit& limit) {
   const Guard guard(*this);
   const bool was_pending = is_pending_;
   const std::uint64_t size = inspect();
-  is_pending_ = true;
-  counts_.missed += count;
-  if (size != 0) {
-    if (size + records.size() > bytes_max) {
-      discard("it has reached delete_log_size");
-    } else if (const int error = base::write_at(file_.get(), size, records); error != 0) {
-      discard("a write has failed: " + std::generic_category().message(error));
+  std::string fresh;
+  std::size_t count = 0;
+  for_each_packed(records, [&](std::string_view record) {
+    if (!awaits_replay(record)) {
+      fresh += record;
+      ++count;
     }
-    needs_sync_ = true;
+  });
+  const bool is_full = size != 0 && size + fresh.size() > limit.bytes_max;
+  if (count == 0 || (is_full && limit.refuses)) {
+    return count == 0;
+  }
+  is_pending_ = true;
+  needs_sync_ = true;
+  counts_.missed += count;
+  if (is_full) {
+    discard("it has reached delete_log_size");
+  } else if (const int error = size == 0 ? 0 : write_end(size, fresh, limit.bytes_max);
+             error != 0) {
+    discard("a write has failed: " + std::generic_category().message(error));
+  } else if (size != 0) {
+    std::uint64_t offset = size;
+    for_each_packed(fresh, [&](std::string_view record) {
+      index_.add(record, std::exchange(offset, offset + record.size()));
+    });
   }
   if (!was_pending) {
     on_pending_();
   }
+  return true;
 }
 
 base::Result<void> DeleteLog::refresh() {
+  if (!file_.is_set()) {
+    return {};
+  }
   if (needs_sync_.exchange(false) && fdatasync(file_.get()) != 0) {
     lose("a sync has failed: " + std::generic_category().message(errno));
   }
@@ -283,17 +354,19 @@ void DeleteLog::lose(std::string reason) {
 }
 
 bool DeleteLog::claim() {
+  const Guard guard(*this);
   if (is_claimed_ || !set_lock(file_.get(), LockByte::Replay, F_WRLCK)) {
     return false;
   }
   is_claimed_ = true;
-  const Guard guard(*this);
   inspect();
   return true;
 }
 
 void DeleteLog::release() {
   KVF_CHECK(is_claimed_);
+  const std::scoped_lock threads(mutex_);
+  read_to_ = 0;  // The next replay starts at the beginning.
   is_claimed_ = false;
   set_lock(file_.get(), LockByte::Replay, F_UNLCK);
 }
@@ -303,7 +376,10 @@ base::Result<void> DeleteLog::restart() {
   std::string bytes(kDeleteLogHeader);
   pack_delete({.kind = DeleteRecord::Kind::Flush}, bytes);
   const Guard guard(*this);
-  const int error = ftruncate(file_.get(), 0) != 0 ? errno : base::write_at(file_.get(), 0, bytes);
+  int error = truncate(0);
+  if (error == 0) {
+    error = write_end(0, bytes, 0);
+  }
   if (error != 0) {
     return log_file_error("write", path_, error);
   }
@@ -318,16 +394,17 @@ std::optional<std::string> DeleteLog::read(std::uint64_t confirmed, std::size_t 
   const std::uint64_t offset = kEmptyLogBytes + confirmed;
   const Guard guard(*this);
   const std::uint64_t size = inspect();
-  if (size == offset && ftruncate(file_.get(), kEmptyLogBytes) == 0) {
+  if (size == offset && truncate(kEmptyLogBytes) == 0) {
     is_pending_ = false;
     needs_sync_ = true;
     return std::string();
   }
-  std::string bytes = size > offset ? read_log_at(file_.get(), offset, bytes_max) : std::string();
+  std::string bytes = size > offset ? read_at(offset, bytes_max) : std::string();
   if (bytes.empty()) {
     discard("it cannot be read or emptied");
     return std::nullopt;
   }
+  read_to_ = std::max(read_to_, offset + bytes.size());
   return bytes;
 }
 
@@ -339,7 +416,7 @@ void DeleteLog::count_replayed(std::size_t count) {
 DeleteStats DeleteLog::figures() const {
   const std::scoped_lock threads(mutex_);
   DeleteStats figures = counts_;
-  figures.bytes = std::max(size_of_file(file_.get()), kEmptyLogBytes) - kEmptyLogBytes;
+  figures.bytes = std::max(size(), kEmptyLogBytes) - kEmptyLogBytes;
   figures.is_pending = is_pending();
   return figures;
 }

@@ -1,4 +1,4 @@
-// DeleteLog: the file of the deletes that one server has missed.
+// DeleteLog: the keys that must be deleted on one server, in a file or in memory.
 //
 //   empty --append()--> has records --read() reaches the end--> empty
 //   any   --overflow, damage, a failed write--> lost
@@ -8,7 +8,7 @@
 // an upgrade in place; locks on the file keep them apart.
 //
 // Errors:  each text names the path.
-// Threads: any thread may call is_pending() and append(). The rest is for the control thread.
+// Threads: any, but refresh() is for the control thread, and only a claim's holder may replay.
 #pragma once
 
 #include <atomic>
@@ -20,10 +20,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/fd.h"
 #include "core/base/result.h"
 #include "proxy/backend/deletes/delete_stats.h"
+#include "proxy/backend/deletes/record_index.h"
 #include "proxy/backend/options.h"
 
 namespace kvferry::backend {
@@ -32,12 +34,23 @@ namespace kvferry::backend {
 /// server, so renaming them loses nothing.
 std::string delete_log_path(const PoolOptions& pool, const placement::ServerOptions& server);
 
+/// How much a log may hold, and what an append beyond that does.
+struct LogLimit {
+  std::uint64_t bytes_max = 0;
+  bool refuses = false;  // The append fails and changes nothing. Otherwise the log is lost.
+};
+
+/// A pool that diverts keys refuses further writes, unless its file allows a flush.
+LogLimit log_limit_of(const PoolOptions& pool);
+
 class DeleteLog {
  public:
   /// Creates the file and its directories if they are missing. `on_pending` runs within the
   /// append() that makes the log pending, and must not use the log.
   static base::Result<std::shared_ptr<DeleteLog>> open(const std::string& path,
                                                        std::function<void()> on_pending);
+  /// Returns a log without a file, whose path() is empty.
+  static std::shared_ptr<DeleteLog> in_memory(std::function<void()> on_pending);
   /// Predicts the outcome of open(), and changes nothing.
   static base::Result<void> check(const std::string& path);
   DeleteLog(const DeleteLog&) = delete;
@@ -45,10 +58,13 @@ class DeleteLog {
   ~DeleteLog();
 
   /// Costs a system call while another process has the file open, and otherwise two loads.
-  bool is_pending() const noexcept;
-  /// Writes `count` packed records without waiting for the disk. If that fails, or the file would
-  /// exceed `bytes_max`, the log is lost.
-  void append(std::string_view records, std::size_t count, std::uint64_t bytes_max);
+  bool is_pending() const noexcept {
+    // Read the size before the flag, because refresh() writes them in the opposite order.
+    return (is_shared_ && has_file_changed()) || is_pending_;
+  }
+  /// Adds those of the packed `records` that do not await their replay already, without waiting for
+  /// the disk. If the write fails, the log is lost. Returns false if `limit` refuses them.
+  bool append(std::string_view records, const LogLimit& limit);
 
   /// Syncs the file, and notices what other processes have done to it. Call it about once a second.
   /// It fails if the file was removed and cannot be created again.
@@ -75,7 +91,15 @@ class DeleteLog {
 
   DeleteLog(std::string path, base::Fd file, std::function<void()> on_pending);
 
-  // These require a Guard.
+  bool has_file_changed() const noexcept;
+
+  // These require a Guard. Their offsets and sizes include the header.
+  std::uint64_t size() const;
+  std::string read_at(std::uint64_t offset, std::size_t bytes_max) const;
+  /// Both return 0 or an errno value.
+  int write_end(std::uint64_t offset, std::string_view bytes, std::uint64_t bytes_max);
+  int truncate(std::uint64_t size);
+  bool awaits_replay(std::string_view record) const;
   /// Updates the members from the file, and returns its size, or 0 if the log is lost.
   std::uint64_t inspect();
   void discard(std::string reason);
@@ -83,13 +107,16 @@ class DeleteLog {
   base::Result<void> follow_path();
 
   std::string path_;
-  base::Fd file_;  // Its number never changes, so using it needs no lock.
+  base::Fd file_;  // Unset in memory. Its number never changes, so using it needs no lock.
   std::function<void()> on_pending_;
   std::atomic<bool> is_pending_{false};
   std::atomic<bool> is_shared_{false};
   std::atomic<bool> needs_sync_{false};
-  bool is_claimed_ = false;
+  std::atomic<bool> is_claimed_{false};
   mutable std::mutex mutex_;  // Guards the file's content and the members below.
+  std::vector<char> memory_;  // The content, if there is no file.
+  RecordIndex index_;
+  std::uint64_t read_to_ = 0;  // The present replay may have deleted the keys before this offset.
   std::optional<std::string> loss_;
   bool is_loss_unrecorded_ = false;  // The file could not even be truncated.
   DeleteStats counts_;

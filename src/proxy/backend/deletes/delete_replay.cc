@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/call/server_errors.h"
-#include "core/protocol/memcache/request.h"
 #include "core/protocol/resp/request_writer.h"
 
 namespace kvferry::backend {
@@ -14,18 +13,6 @@ constexpr std::size_t kReplayBatchBytesMax = std::size_t{128} << 10;
 static_assert(kReplayBatchBytesMax >= kDeleteOverheadBytes + kDeleteKeyBytesMax);
 /// This limit leaves room for an error reply to each command of a batch.
 constexpr std::size_t kReplayReplyBytesMax = 32 * kReplayBatchBytesMax;
-
-void append_delete_command(const DeleteRecord& record, std::string& out) {
-  if (record.kind == DeleteRecord::Kind::RedisKey) {
-    resp::append_request(std::array<std::string_view, 2>{"DEL", record.key}, out);
-  } else if (record.kind == DeleteRecord::Kind::Base64Key) {
-    out.append("md ").append(record.key).append(" b\r\n");
-  } else if (record.key == "noreply") {
-    out.append(memcache::kDeleteOfNoreply);
-  } else {
-    out.append("delete ").append(record.key).append("\r\n");
-  }
-}
 
 /// Whether `reply` shows that the server no longer has the key. Some errors do: memcached has no
 /// item whose key it rejects, and no binary key if it lacks the meta commands, and a cluster node
@@ -158,7 +145,8 @@ void DeleteReplay::on_deleted(Replies replies) {
 
 void DeleteReplay::on_refused(std::string_view reply) {
   // Give the log up, because one forbidden key would otherwise block the rest of it for ever.
-  if (reply.starts_with("-NOPERM")) {
+  // Without a file that an operator could remove, only a flush would end the loss.
+  if (reply.starts_with("-NOPERM") && (setup_.flush || !log_.path().empty())) {
     end_as_lost("the server does not permit one of its deletes");
   } else {
     end(base::Error(base::ErrorCode::Refused, "the server has answered " + reply_word(reply)));

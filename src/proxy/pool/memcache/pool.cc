@@ -67,6 +67,10 @@ Pool::Pool(const PoolContext& context, std::shared_ptr<const PoolSnapshot> snaps
     : context_(context),
       kept_(context, std::move(snapshot)),
       gets_(context.loop, context.calls, context.budget, gutter_),
+      diverted_(
+          context, kept_.shared_snapshot(),
+          {.memcached = decltype(CopyDeleter::Servers::memcached)::to<&Pool::send_to>(this)},
+          {.memcached = decltype(DivertedKeys::Onward::memcached)::to<&Pool::distribute>(this)}),
       meta_gate_(context.loop, kept_, MetaGate::Send::to<&Pool::place>(this)) {}
 
 Pool::~Pool() = default;
@@ -78,6 +82,13 @@ void Pool::send(Call& call, const memcache::Request& request) {
 }
 
 void Pool::place(Call& call, const memcache::Request& request) {
+  if (kept_.snapshot().diversion != nullptr && diverted_.takes(call, request)) [[unlikely]] {
+    return;
+  }
+  distribute(call, request);
+}
+
+inline void Pool::distribute(Call& call, const memcache::Request& request) {
   if (PoolGets::is_for(request)) {
     if (!gets_.start(call, request, *kept_.snapshot().placement, backends(), options().on_partial,
                      kept_.random_state())) {
@@ -104,11 +115,22 @@ inline void Pool::send_to(std::uint32_t index, Call& call, const memcache::Reque
     if (gutter_.is_there()) {
       gutter_.send(call, request);
     } else {
-      backend::answer_no_backend(call, options());
+      refuse_vacant(call, request);
     }
     return;
   }
   send_to_one(*backends()[index], call, request);
+}
+
+/// The key's server is ejected, and no other takes its place.
+void Pool::refuse_vacant(Call& call, const memcache::Request& request) const {
+  if (options().on_return == backend::OnReturn::Flush &&
+      backend::replaces_value(backend::KeyUses::of(request).keys.at(0).access)) {
+    for (const auto& health : snapshot().health) {
+      health->set_missed_write(health->has_missed_write() || health->is_down());
+    }
+  }
+  backend::answer_no_backend(call, options());
 }
 
 void Pool::send_to_one(backend::Backend& backend, Call& call, const memcache::Request& request) {
@@ -152,6 +174,7 @@ void Pool::forget_dump(PoolDump& dump) {
 }
 
 void Pool::shut() {
+  diverted_.retire();
   meta_gate_.shut();
   kept_.shut();
   while (!dumps_.empty()) {

@@ -21,6 +21,7 @@
 #include "core/call/target.h"
 #include "core/net/loop.h"
 #include "proxy/backend/backend.h"
+#include "proxy/pool/diverted_keys.h"
 #include "proxy/pool/kept_backends.h"
 #include "proxy/pool/memcache/gutter.h"
 #include "proxy/pool/memcache/meta_gate.h"
@@ -46,9 +47,15 @@ class Pool final : public call::Target {
   void dump_server(std::size_t index, call::Call& call);
 
   /// Applies a new snapshot. Servers that stay keep their connections, and removed ones drain.
-  void apply(std::shared_ptr<const PoolSnapshot> snapshot) { kept_.apply(std::move(snapshot)); }
+  void apply(std::shared_ptr<const PoolSnapshot> snapshot) {
+    kept_.apply(std::move(snapshot));
+    diverted_.follow();
+  }
   /// Drains all backends, because the pool has been removed from the configuration.
-  void retire() { kept_.retire(); }
+  void retire() {
+    diverted_.retire();
+    kept_.retire();
+  }
   /// Fails the calls that are still outstanding at the end of a drain.
   void shut();
   bool is_drained() const { return kept_.is_drained() && dumps_.empty() && meta_gate_.is_idle(); }
@@ -56,6 +63,8 @@ class Pool final : public call::Target {
   /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
   /// outlive the pool, or be replaced first.
   void set_gutter(call::Target* gutter) { gutter_.lead_to(gutter, options().gutter.ttl); }
+  /// Sets the targets that options().diversion names, with the same lifetime.
+  void set_stand_ins(const std::vector<StandIn>& stand_ins) { diverted_.set_stand_ins(stand_ins); }
 
   /// From now on, only servers that have meta commands get them. Routes need this, because they
   /// compose such commands themselves.
@@ -68,6 +77,8 @@ class Pool final : public call::Target {
 
  private:
   void place(call::Call& call, const memcache::Request& request);
+  void distribute(call::Call& call, const memcache::Request& request);
+  void refuse_vacant(call::Call& call, const memcache::Request& request) const;
 
   void send_to(std::uint32_t index, call::Call& call, const memcache::Request& request);
   void send_to_one(backend::Backend& backend, call::Call& call, const memcache::Request& request);
@@ -79,6 +90,7 @@ class Pool final : public call::Target {
   Gutter gutter_;
   PoolGets gets_;
   ReliableDeletes deletes_;
+  DivertedKeys diverted_;
   MetaGate meta_gate_;
   bool checks_meta_ = false;
   std::vector<std::unique_ptr<PoolDump>> dumps_;

@@ -25,8 +25,8 @@ backend::Backend::Setup RedisBackend::setup_of(resp::Version version,
                                                std::uint32_t database) const {
   backend::Backend::Setup setup = setup_;
   const backend::RedisOptions redis = backend::login_of(*setup_.options, setup_.server);
-  setup.greeting = backend::redis_greeting(
-      redis, version, database == kNoDatabase ? 0 : redis.db_base + (database & ~kReplicaReads));
+  setup.database = database == kNoDatabase ? 0 : redis.db_base + (database & ~kReplicaReads);
+  setup.greeting = backend::redis_greeting(redis, version, setup.database);
   if ((database & kReplicaReads) != 0) {
     if (setup_.options->topology.kind == backend::TopologyKind::Cluster) {
       backend::add_readonly(setup.greeting);

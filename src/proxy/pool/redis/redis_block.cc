@@ -55,7 +55,7 @@ void RedisBlock::start(const PoolContext& context, backend::Backend& lane, Call&
   backend::Failure why;
   backend::Link* const link = lane.admit(parent, why);
   if (link == nullptr) {
-    lane.refuse(parent, why);
+    lane.refuse(parent, why, block.bytes);
     return;
   }
   const bool is_large = block.bytes.size() >= call::kApartBytesMin;

@@ -87,6 +87,9 @@ void RedisPool::dispatch(Call& call, const Request& request) {
   if (!has_database(call, request.database)) [[unlikely]] {
     return;
   }
+  if (kept_.snapshot().diversion != nullptr && diverted_.takes(call, request)) [[unlikely]] {
+    return;
+  }
   if ((request.command.categories & kKeyspaceCategory) != 0 &&
       reaches_other_databases(request.command)) [[unlikely]] {
     send_translated(call, request);
@@ -340,9 +343,14 @@ void RedisPool::dispatch(Call& call, const Block& block) {
   std::uint32_t index = placement::kNoServer;
   if (const std::string_view error = placer_.place_block(block, index); !error.empty()) {
     answer_error(call, "EXECABORT Transaction discarded because of: " + std::string(error));
-  } else if (kept_.snapshot().home_placement == nullptr ||
-             !deletes_.send(delete_path(), call, block,
-                            ReliableDeletes::Path<Block>::Send::to<&RedisPool::execute_on>(this))) {
+    return;
+  }
+  if (kept_.snapshot().diversion != nullptr && diverted_.takes(call, block)) [[unlikely]] {
+    return;
+  }
+  if (kept_.snapshot().home_placement == nullptr ||
+      !deletes_.send(delete_path(), call, block,
+                     ReliableDeletes::Path<Block>::Send::to<&RedisPool::execute_on>(this))) {
     execute_on(index, call, block);
   }
 }
@@ -385,7 +393,9 @@ call::RedisPinPtr RedisPool::pin(Call& call, const Request& request, call::PinUs
     answer_error(call, error);
     return nullptr;
   }
-  return fleet_pins_.make(index, call, request, use);
+  return diverted_.refuses_pin(call, request)
+             ? nullptr
+             : diverted_.guard(fleet_pins_.make(index, call, request, use));
 }
 
 void RedisPool::send_to(std::uint32_t index, Call& call, const Request& request) {

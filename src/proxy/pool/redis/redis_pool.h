@@ -35,6 +35,7 @@
 #include "core/call/key_changes.h"
 #include "core/call/target.h"
 #include "core/protocol/redis_commands/request.h"
+#include "proxy/pool/diverted_keys.h"
 #include "proxy/pool/kept_backends.h"
 #include "proxy/pool/pool_context.h"
 #include "proxy/pool/redis/fleet/fleet_pins.h"
@@ -101,6 +102,8 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   /// Sets the target for the keys of backends that are down (`on_down: pool`), or null. It must
   /// outlive the pool, or be replaced first.
   void set_gutter(call::Target* gutter);
+  /// Sets the targets that options().diversion names, with the same lifetime.
+  void set_stand_ins(const std::vector<StandIn>& stand_ins);
   /// Returns the target with separate connections for slow requests (`slow_lane`), or null. A
   /// client must have nothing else outstanding while it has a request there.
   call::Target* slow_lane() const { return slow_lane_.get(); }
@@ -169,6 +172,7 @@ class RedisPool final : public call::Target, public call::Trackable, private Dis
   ReplicaReads reads_;
   FleetPins fleet_pins_;
   ReliableDeletes deletes_;
+  DivertedKeys diverted_;
   std::unique_ptr<RedisPool> slow_lane_;
   std::unique_ptr<RedisLogins> logins_;  // Created when passthrough is first enabled.
 };

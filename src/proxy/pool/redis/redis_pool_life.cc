@@ -26,7 +26,10 @@ RedisPool::RedisPool(const PoolContext& context, std::shared_ptr<const PoolSnaps
       splits_(context_, kept_, shared_->counts, gutter_, reads_),
       scripts_(context_, *shared_),
       reads_(context_, kept_, static_cast<Dispatcher&>(*this), scripts_),
-      fleet_pins_(context_, kept_, *this, scripts_, reads_) {
+      fleet_pins_(context_, kept_, *this, scripts_, reads_),
+      diverted_(context, kept_.shared_snapshot(),
+                {.redis = decltype(CopyDeleter::Servers::redis)::to<&RedisPool::send_to>(this)},
+                {.redis = decltype(DivertedKeys::Onward::redis)::to<&RedisPool::route>(this)}) {
   redirector_.after_snapshot();
   follow_slow_lane();
   follow_auth_mode();
@@ -37,6 +40,7 @@ RedisPool::~RedisPool() = default;
 void RedisPool::apply(std::shared_ptr<const PoolSnapshot> snapshot) {
   redirector_.before_snapshot(*snapshot);
   kept_.apply(std::move(snapshot));
+  diverted_.follow();  // This precedes the slow lane, which must not take the sweep.
   reads_.follow();
   redirector_.after_snapshot();
   hub_.follow();
@@ -84,6 +88,13 @@ void RedisPool::set_gutter(call::Target* gutter) {
   }
 }
 
+void RedisPool::set_stand_ins(const std::vector<StandIn>& stand_ins) {
+  diverted_.set_stand_ins(stand_ins);
+  if (slow_lane_ != nullptr) {
+    slow_lane_->set_stand_ins(stand_ins);
+  }
+}
+
 /// Applies `auth_mode`, and moves the logged-in users' connections to the current backends.
 void RedisPool::follow_auth_mode() {
   if (options().redis.auth_mode == backend::AuthMode::Proxy) {
@@ -113,6 +124,7 @@ void RedisPool::count_keys(std::function<void(std::string_view lines)> done) {
 }
 
 void RedisPool::retire() {
+  diverted_.retire();
   hub_.retire();
   fleet_pins_.retire();
   tracking_->retire();
@@ -126,6 +138,7 @@ void RedisPool::retire() {
 }
 
 void RedisPool::shut() {
+  diverted_.retire();
   hub_.retire();
   fleet_pins_.retire();
   redirector_.shut();

@@ -348,7 +348,8 @@ void RedisSplits::send_to_primary(const RedisSplit& split, std::uint32_t index, 
   backend::Failure why;
   backend::Link* link = lane.admit(call, why);
   if (link == nullptr) {
-    lane.refuse(call, why);
+    with_part(split, index, request,
+              [&](const Request& part) { lane.refuse(call, why, part.bytes); });
     return;
   }
   std::size_t bytes = 0;

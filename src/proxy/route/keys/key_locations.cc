@@ -38,6 +38,9 @@ void KeyLocations::add(const RouteChild& child, const SoughtKey& key) {
     static_cast<const NativeRoute*>(child.target)->locate(key, *this);
   } else {
     add_target(*child.target, key);
+    if (keeps_names_) {
+      names_.resize(locations_.size(), std::string(key.name));
+    }
   }
 }
 

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -43,11 +44,16 @@ class KeyLocations {
   }
   void add(const RouteChild& child, const SoughtKey& key);
   std::span<const KeyLocation> all() const { return locations_; }
+  /// From now on, names() has the key's name at each location that add() finds.
+  void keep_names() { keeps_names_ = true; }
+  std::span<const std::string> names() const { return names_; }
 
  private:
   void add_target(call::Target& target, const SoughtKey& key);
 
   std::vector<KeyLocation> locations_;
+  std::vector<std::string> names_;
+  bool keeps_names_ = false;
 };
 
 /// Returns null unless `target` is a pool of servers.

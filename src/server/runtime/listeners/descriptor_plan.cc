@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "config/pools/diversion_rules.h"
 #include "store/durable/engine/engine.h"
 
 namespace kvferry::runtime {
@@ -35,11 +36,14 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
   for (const config::PoolConfig& pool : configuration.model.pools) {
     files += pool.durable.is_on() ? durable::kOpenFilesMax : 0;
     const std::size_t servers = expected_servers(pool.options);
-    files += pool.options.delete_log.is_on() ? 2 * servers : 0;  // One log and its replay.
+    const bool diverts = config::diversion_of(configuration.model, pool).is_on();
+    // A server has one log and its replay, and with diversion two logs of leftovers.
+    files += pool.options.delete_log.is_on() ? (diverts ? 4 : 2) * servers : 0;
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     const bool has_replicas =
         pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns;
-    health_checks += pool.options.check_interval.count() != 0 || has_replicas ? servers : 0;
+    health_checks +=
+        pool.options.check_interval.count() != 0 || has_replicas || diverts ? servers : 0;
     if (has_replicas) {
       // A source asks the servers for their roles, and subscribes to each Sentinel.
       health_checks += servers + 2 * pool.options.topology.sentinels.size();

@@ -1,21 +1,65 @@
 #include "server/runtime/pools/delete_keeper.h"
 
 #include <algorithm>
+#include <array>
+#include <fmt/format.h>
+#include <span>
 #include <utility>
 
-namespace kvferry::runtime {
+#include "proxy/placement/hash_crc.h"
 
-base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open(const std::string& path) {
-  if (std::shared_ptr<backend::DeleteLog> log = logs_[path].lock()) {
+namespace kvferry::runtime {
+namespace {
+
+/// The addresses of a `dns+` entry may share its name as their host.
+std::string address_of_entry(const placement::ServerOptions& server) {
+  return server.discovery == placement::Discovery::Addresses ? server.label : std::string();
+}
+
+}  // namespace
+
+base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open_log(const std::string& name,
+                                                                       bool is_file) {
+  if (std::shared_ptr<backend::DeleteLog> log = logs_[name].lock()) {
     return log;
   }
-  std::erase_if(logs_, [](const auto& entry) { return entry.second.expired(); });
-  auto opened = backend::DeleteLog::open(
-      path, [this, &loop = loop_] { loop.post([this] { wake_keepers(); }); });
+  if (logs_.size() > 2 * logs_in_use_) {
+    std::erase_if(logs_, [](const auto& entry) { return entry.second.expired(); });
+    logs_in_use_ = logs_.size();
+  }
+  const auto on_pending = [this, &loop = loop_] { loop.post([this] { wake_keepers(); }); };
+  base::Result<std::shared_ptr<backend::DeleteLog>> opened =
+      is_file ? backend::DeleteLog::open(name, on_pending)
+              : backend::DeleteLog::in_memory(on_pending);
   if (opened) {
-    logs_[path] = *opened;
+    logs_[name] = *opened;
   }
   return opened;
+}
+
+base::Result<ServerLogs> DeleteLogs::open(const backend::PoolOptions& pool,
+                                          const placement::ServerOptions& server,
+                                          const std::string& shard) {
+  const bool is_file = pool.delete_log.is_on();
+  // No path contains a NUL, so the name of a log in memory is never that of a file.
+  const std::string name =
+      is_file         ? backend::delete_log_path(pool, server)
+      : shard.empty() ? '\0' + backend::delete_log_path(pool, server) + address_of_entry(server)
+                      : fmt::format("{}{} {}", '\0', pool.name, shard);
+  // Whether a copy is a leftover depends on the placement, so pools do not share these logs.
+  const std::string own = fmt::format("{}.{:08x}", name, placement::hash_crc32a(pool.name));
+  ServerLogs logs;
+  const std::array wanted = {std::pair(&logs.missed, name),
+                             std::pair(&logs.leftovers.of_others, own + ".guests"),
+                             std::pair(&logs.leftovers.in_stand_ins, own + ".away")};
+  for (const auto& [log, log_name] : std::span(wanted).first(pool.diversion.is_on() ? 3 : 1)) {
+    auto opened = open_log(log_name, is_file);
+    if (!opened) {
+      return std::move(opened).error();
+    }
+    *log = std::move(opened).value();
+  }
+  return logs;
 }
 
 void DeleteLogs::wake_keepers() const {
@@ -24,9 +68,10 @@ void DeleteLogs::wake_keepers() const {
   }
 }
 
-DeleteKeeper::DeleteKeeper(const Setup& setup, std::shared_ptr<backend::DeleteLog> log)
+DeleteKeeper::DeleteKeeper(const Setup& setup, ServerLogs logs)
     : setup_(setup),
-      log_(std::move(log)),
+      log_(std::move(logs.missed)),
+      leftovers_(std::move(logs.leftovers)),
       tick_timer_(net::Timer::Callback::to<&DeleteKeeper::tick>(this)),
       attempt_timer_(net::Timer::Callback::to<&DeleteKeeper::attempt>(this)),
       reported_{.replayed = log_->figures().replayed} {}
@@ -43,7 +88,7 @@ void DeleteKeeper::start() {
 bool DeleteKeeper::may_flush() const {
   const backend::PoolOptions& options = setup_.options;
   if (options.delete_log.overflow == backend::OnOverflow::Auto) {
-    return options.protocol != backend::Protocol::Redis ||
+    return (options.protocol != backend::Protocol::Redis && options.delete_log.is_on()) ||
            options.on_return == backend::OnReturn::Flush;
   }
   return options.delete_log.overflow == backend::OnOverflow::Flush;
@@ -54,6 +99,11 @@ void DeleteKeeper::tick() {
   if (!std::exchange(has_reported_removal_, !refreshed) && !refreshed) {
     report(base::LogLevel::Error, "delete log was removed, and will not survive a restart", "error",
            refreshed.error().text());
+  }
+  for (const auto& log : {leftovers_.of_others, leftovers_.in_stand_ins}) {
+    if (log != nullptr) {
+      static_cast<void>(log->refresh());  // They share the directory, whose removal is reported.
+    }
   }
   report_loss();
   const backend::DeleteStats now = log_->figures();
@@ -150,11 +200,12 @@ void DeleteKeeper::report_loss() {
 
 void DeleteKeeper::report(base::LogLevel level, std::string_view what, std::string_view field,
                           std::string_view value) const {
-  setup_.context.log.write(level, "pool", what,
-                           {{"pool", setup_.options.name},
-                            {"backend", setup_.server.label},
-                            {"file", log_->path()},
-                            {field, value}});
+  setup_.context.log.write(
+      level, "pool", what,
+      {{"pool", setup_.options.name},
+       {"backend", setup_.server.label},
+       {"file", log_->path().empty() ? std::string_view("none") : log_->path()},
+       {field, value}});
 }
 
 }  // namespace kvferry::runtime

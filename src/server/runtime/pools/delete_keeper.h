@@ -15,28 +15,38 @@
 #include "core/net/timer.h"
 #include "proxy/backend/deletes/delete_log.h"
 #include "proxy/backend/deletes/delete_replay.h"
+#include "proxy/pool/snapshot.h"
 #include "server/runtime/pools/keeper_context.h"
 
 namespace kvferry::runtime {
 
 class DeleteKeeper;
 
+struct ServerLogs {
+  std::shared_ptr<backend::DeleteLog> missed{};
+  pool::PoolSnapshot::Leftovers leftovers{};  // Both are null unless the pool diverts keys.
+};
+
 class DeleteLogs {
  public:
   /// `loop` must outlive the workers, and must not run once this object is destroyed.
   explicit DeleteLogs(net::Loop& loop) : loop_(loop) {}
 
-  /// Returns the same object for as long as a pool uses the log at `path`.
-  base::Result<std::shared_ptr<backend::DeleteLog>> open(const std::string& path);
+  /// Returns the logs of `server`, which are the same objects for as long as a pool uses them.
+  /// `shard` is the lasting name of the shard of which it is the primary, or is empty.
+  base::Result<ServerLogs> open(const backend::PoolOptions& pool,
+                                const placement::ServerOptions& server, const std::string& shard);
   /// A keeper that was added is woken whenever a log becomes pending.
   void add(DeleteKeeper& keeper) { keepers_.insert(&keeper); }
   void remove(DeleteKeeper& keeper) { keepers_.erase(&keeper); }
 
  private:
+  base::Result<std::shared_ptr<backend::DeleteLog>> open_log(const std::string& name, bool is_file);
   void wake_keepers() const;
 
   net::Loop& loop_;
   std::map<std::string, std::weak_ptr<backend::DeleteLog>> logs_;
+  std::size_t logs_in_use_ = 0;  // When the unused ones were last removed from logs_.
   std::set<DeleteKeeper*> keepers_;
 };
 
@@ -56,7 +66,7 @@ class DeleteKeeper {
     OnReplayed on_replayed;
   };
 
-  DeleteKeeper(const Setup& setup, std::shared_ptr<backend::DeleteLog> log);
+  DeleteKeeper(const Setup& setup, ServerLogs logs);
   DeleteKeeper(const DeleteKeeper&) = delete;
   DeleteKeeper& operator=(const DeleteKeeper&) = delete;
   ~DeleteKeeper();
@@ -68,6 +78,7 @@ class DeleteKeeper {
   bool start_over();
 
   const std::shared_ptr<backend::DeleteLog>& log() const { return log_; }
+  const pool::PoolSnapshot::Leftovers& leftovers() const { return leftovers_; }
 
  private:
   static constexpr base::Millis kSyncInterval{1000};
@@ -83,6 +94,7 @@ class DeleteKeeper {
 
   Setup setup_;
   std::shared_ptr<backend::DeleteLog> log_;
+  pool::PoolSnapshot::Leftovers leftovers_;
   std::unique_ptr<backend::DeleteReplay> replay_;
   net::Timer tick_timer_;
   net::Timer attempt_timer_;

@@ -14,13 +14,6 @@ namespace {
 
 using PlacementResult = base::Result<std::shared_ptr<const placement::Placement>>;
 
-placement::Placement::Absent absent_rule(backend::OnDown on_down) {
-  using Absent = placement::Placement::Absent;
-  return on_down == backend::OnDown::Next ? Absent::Succeeded
-         : on_down == backend::OnDown::Pool || on_down == backend::OnDown::Refuse ? Absent::Vacant
-                                                                                  : Absent::LeftOut;
-}
-
 std::vector<placement::ServerOptions> servers_of(const topology::Layout& layout,
                                                  const backend::PoolOptions& options) {
   const std::vector<LayoutMember> members = members_of(layout);
@@ -99,7 +92,7 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
     }
   }
   return placement::Placement::make(options.placement, owners, is_live,
-                                    absent_rule(options.on_down));
+                                    pool::absent_rule(options));
 }
 
 /// Returns advice if a server in `mode`, as INFO names it, needs another `protocol`.
@@ -195,6 +188,12 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
   if (auto filled = keeper->fill_servers(before, sibling); !filled) {
     return std::move(filled).error();
   }
+  if (auto opened = keeper->open_logs(); !opened) {
+    return std::move(opened).error();
+  }
+  if (before != nullptr && options.diversion.is_on()) {
+    keeper->settling_ = before->settling_;
+  }
   if (auto made = keeper->make_snapshot(); !made) {
     return std::move(made).error();
   }
@@ -269,6 +268,9 @@ void PoolKeeper::follow_layout(bool is_urgent) {
       }
     }
   }
+  // This precedes the end of the old primaries, which hold the logs of their shards.
+  const base::Result<void> opened = open_logs();
+  KVF_CHECK(opened.has_value());  // A pool whose servers change has its logs in memory.
   before.clear();
   is_snapshot_stale_ = true;
   for (ServerKeeper* const server : added) {
@@ -279,6 +281,25 @@ void PoolKeeper::follow_layout(bool is_urgent) {
   } else {
     context_.publish_soon();
   }
+}
+
+std::string PoolKeeper::shard_name(std::size_t index) const {
+  const bool has_layout = layouts_ != nullptr && layouts_->layout() != nullptr;
+  return has_layout ? layouts_->layout()->shards[index].name : std::string();
+}
+
+/// Gives each shard's logs to its primary.
+base::Result<void> PoolKeeper::open_logs() {
+  const bool has_layout = layouts_ != nullptr && layouts_->layout() != nullptr;
+  const std::size_t shards = has_layout ? layouts_->layout()->shards.size() : servers_.size();
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (i >= shards) {
+      servers_[i]->close_logs();
+    } else if (auto opened = servers_[i]->open_logs(shard_name(i)); !opened) {
+      return opened;
+    }
+  }
+  return {};
 }
 
 std::vector<pool::SnapshotShard> PoolKeeper::make_shards() const {
@@ -352,20 +373,26 @@ base::Result<void> PoolKeeper::make_snapshot() const {
   if (auto added = add_delete_logs(*snapshot); !added) {
     return added;
   }
+  if (auto added = add_diversion(*snapshot, is_live); !added) {
+    return added;
+  }
   snapshot_ = std::move(snapshot);
   is_live_ = std::move(is_live);
   return {};
 }
 
 base::Result<void> PoolKeeper::add_delete_logs(pool::PoolSnapshot& snapshot) const {
+  if (!options_.delete_log.is_on() && !options_.diversion.is_on()) {
+    return {};
+  }
+  for (std::size_t i = 0; i < snapshot.shard_count(); ++i) {
+    snapshot.delete_logs.push_back(servers_[i]->delete_log());
+  }
   if (!options_.delete_log.is_on()) {
     return {};
   }
-  for (const auto& server : servers_) {
-    snapshot.delete_logs.push_back(server->delete_log());
-  }
   const std::vector<bool> all_live(servers_.size(), true);
-  if (find_live_shards(servers_.size()) == all_live) {
+  if (options_.diversion.by_ejection || find_live_shards(servers_.size()) == all_live) {
     snapshot.home_placement = snapshot.placement;
     return {};
   }
@@ -376,6 +403,45 @@ base::Result<void> PoolKeeper::add_delete_logs(pool::PoolSnapshot& snapshot) con
   }
   snapshot.home_placement = std::move(home).value();
   return {};
+}
+
+base::Result<void> PoolKeeper::add_diversion(pool::PoolSnapshot& snapshot,
+                                             const std::vector<bool>& is_live) const {
+  if (!options_.diversion.is_on()) {
+    return {};
+  }
+  std::vector<pool::Settling::Server> states;
+  std::vector<bool> has_keys;  // An SRV target without an address is nobody's home.
+  for (std::size_t i = 0; i < is_live.size(); ++i) {
+    const ServerKeeper& server = *servers_[i];
+    const std::string name = shard_name(i);
+    has_keys.push_back(options_.topology.kind != backend::TopologyKind::Dns || !server.is_absent());
+    const bool is_absent = !is_live[i] || (!options_.diversion.by_ejection && server.is_failing());
+    states.push_back({.id = name.empty() ? server.server().label : name,
+                      .is_absent = has_keys[i] && is_absent,
+                      .doubted_until = has_keys[i] ? server.doubted_until() : base::SteadyTime()});
+    snapshot.leftovers.push_back(server.leftovers());
+  }
+  snapshot.is_sweep_taken = std::make_shared<std::atomic<bool>>(false);
+  base::Result<void> outcome;
+  const auto place = [&](const std::vector<bool>& is_absent) {
+    std::vector<bool> is_used = has_keys;
+    for (std::size_t i = 0; i < is_used.size(); ++i) {
+      is_used[i] = is_used[i] && !is_absent[i];
+    }
+    PlacementResult placed =
+        is_used == is_live ? snapshot.placement : place_shards(snapshot, is_used);
+    if (!placed) {
+      outcome = std::move(placed).error();
+      return snapshot.placement;
+    }
+    return std::move(placed).value();
+  };
+  snapshot.diversion = settling_.follow(options_, states, place, context_.loop.now());
+  if (const std::optional<base::SteadyTime> due = settling_.due()) {
+    context_.loop.timers().arm(settle_timer_, *due);
+  }
+  return outcome;
 }
 
 const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {

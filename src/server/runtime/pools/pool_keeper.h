@@ -19,6 +19,7 @@
 
 #include "core/base/result.h"
 #include "core/pubsub/subscription_counts.h"
+#include "proxy/pool/diversion.h"
 #include "proxy/pool/snapshot.h"
 #include "server/runtime/pools/keeper_context.h"
 #include "server/runtime/pools/layout_keeper.h"
@@ -96,7 +97,12 @@ class PoolKeeper {
   base::Result<void> fill_servers(const PoolKeeper* before, const PoolKeeper* sibling);
   void follow_layout(bool is_urgent);
   base::Result<void> make_snapshot() const;
+  base::Result<void> open_logs();
+  std::string shard_name(std::size_t index) const;
   base::Result<void> add_delete_logs(pool::PoolSnapshot& snapshot) const;
+  base::Result<void> add_diversion(pool::PoolSnapshot& snapshot,
+                                   const std::vector<bool>& is_live) const;
+  void on_settled() const { context_.publish_soon(); }
   std::vector<pool::SnapshotShard> make_shards() const;
   std::vector<bool> find_live_shards(std::size_t shard_count) const;
   void log_hint(const std::string& label, std::string_view hint);
@@ -116,6 +122,8 @@ class PoolKeeper {
   mutable std::shared_ptr<const pool::PoolSnapshot> snapshot_;
   mutable std::vector<bool> is_live_;  // The shards in the placement of snapshot_.
   mutable bool is_snapshot_stale_ = false;
+  mutable pool::Settling settling_;
+  mutable net::Timer settle_timer_{net::Timer::Callback::to<&PoolKeeper::on_settled>(this)};
 };
 
 }  // namespace kvferry::runtime

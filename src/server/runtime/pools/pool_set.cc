@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/pools/diversion_rules.h"
 #include "config/syntax/secret.h"
 #include "server/runtime/pools/delete_keeper.h"
 
@@ -56,6 +57,7 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) {
       continue;
     }
     backend::PoolOptions options = pool.options;
+    options.diversion = config::diversion_of(model, pool);
     if (auto read = read_pool_secrets(pool, model.process.secret_files, password_files_, options);
         !read) {
       return std::move(read).error();

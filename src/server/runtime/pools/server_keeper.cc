@@ -9,6 +9,7 @@
 
 #include "proxy/backend/server_credentials.h"
 #include "proxy/placement/address_pattern.h"
+#include "proxy/pool/diversion.h"
 #include "server/runtime/pools/delete_keeper.h"
 
 namespace kvferry::runtime {
@@ -111,9 +112,6 @@ base::Result<std::unique_ptr<ServerKeeper>> ServerKeeper::make(const Pool& pool,
     keeper->mark_down();
     return keeper;
   }
-  if (auto opened = keeper->open_delete_log(); !opened) {
-    return std::move(opened).error();
-  }
   if (address) {
     keeper->address_ = *address;
   } else if (kept.is_unix) {
@@ -135,9 +133,13 @@ void ServerKeeper::take_over(const ServerKeeper& before) {
   ejected_at_ = before.ejected_at_;
   taken_out_at_ = before.taken_out_at_;
   outage_ = before.outage_;
+  failed_checks_ = before.failed_checks_;
+  is_doubted_ = before.is_doubted_ && options_.diversion.is_on();
+  doubted_until_ = before.doubted_until_;
 }
 
 void ServerKeeper::start() {
+  is_started_ = true;
   health_->set_failure_limit(options_.failure_limit);
   watch_.set_rules(rules());
   if (dns_ != nullptr) {
@@ -164,6 +166,9 @@ bool ServerKeeper::has_replicas() const {
 }
 
 backend::ServerWatch::Rules ServerKeeper::rules() const {
+  if (options_.diversion.is_on()) {
+    return pool::diverting_watch_rules(options_);
+  }
   return {.interval = options_.check_interval,
           .out = backend::returns_by_itself(options_) ? base::Millis(0) : options_.retry_timeout,
           .hold = options_.return_hold,
@@ -200,9 +205,9 @@ void ServerKeeper::await_check() {
   if (server_.host.empty()) {
     return;
   }
-  if (next && (options_.check_interval.count() != 0 || has_fallen())) {
+  if (next && (rules().interval.count() != 0 || has_fallen())) {
     context_.loop.timers().arm(timer_, *next);
-  } else if (has_replicas()) {
+  } else if (is_watched()) {
     context_.loop.timers().arm(timer_, now + (next ? kReturnCheckInterval : kIdleCheckInterval));
   } else if (address_.is_set() && !health_->has_answered()) {
     context_.loop.timers().arm(timer_, health_->is_silent() ? now + kSilentCheckInterval : now);
@@ -210,7 +215,8 @@ void ServerKeeper::await_check() {
 }
 
 bool ServerKeeper::is_watched() const {
-  return options_.check_interval.count() != 0 || has_fallen() || has_replicas();
+  return rules().interval.count() != 0 || watch_.state() != backend::ServerWatch::State::In ||
+         has_replicas();
 }
 
 void ServerKeeper::on_resolved(const base::Result<net::Resolution>& answer) {
@@ -268,8 +274,10 @@ void ServerKeeper::on_moved() {
   // The new address gets a new health object. Workers go on failing at the old address until they
   // have the new snapshot, and those failures must count in the old object.
   const backend::BackendHealth::Order order = health_->order();
+  const bool has_missed_write = health_->has_missed_write();
   health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
   health_->set_order(order);
+  health_->set_missed_write(has_missed_write);
   awaits_replay_ = false;
   if (deletes_ != nullptr) {
     deletes_->start_over();
@@ -310,12 +318,16 @@ void ServerKeeper::on_down() {
 
 void ServerKeeper::react_to_down() {
   const bool returns_by_itself = backend::returns_by_itself(options_);
-  if ((returns_by_itself && !is_watched()) ||
+  // A server that has never answered is being checked already.
+  if ((returns_by_itself && !is_watched() && !health_->has_answered()) ||
       watch_.on_failures(context_.loop.now()) != WatchChange::Fallen) {
     return;
   }
   if (returns_by_itself) {
     await_check();
+    if (options_.diversion.is_on()) {
+      context_.publish_soon();
+    }
   } else {
     eject();
   }
@@ -403,6 +415,7 @@ void ServerKeeper::on_probed(bool is_well) {
     }
     search_addresses();
   }
+  follow_doubt(is_well);
   note_contact(is_well);
   if (!is_watched()) {
     prober_.reset();
@@ -422,9 +435,12 @@ void ServerKeeper::on_probed(bool is_well) {
         eject();
         return;
       }
+      if (options_.diversion.is_on()) {
+        context_.publish_soon();
+      }
       break;
     case WatchChange::Ready:
-      if (options_.on_return == backend::OnReturn::Flush) {
+      if (must_flush()) {
         flush();
         return;
       }
@@ -434,12 +450,54 @@ void ServerKeeper::on_probed(bool is_well) {
   await_check();
 }
 
+/// A busy proxy ejects a server that refuses connections at once, and a silent one after several
+/// timeouts. One late check thus casts no doubt.
+void ServerKeeper::follow_doubt(bool is_well) {
+  constexpr std::uint32_t kLateChecksMax = 1;
+  if (!options_.diversion.is_on()) {
+    return;
+  }
+  failed_checks_ = is_well ? 0 : failed_checks_ + 1;
+  const bool is_refused =
+      prober_ == nullptr || prober_->is_unreachable() || !prober_->refusal().empty();
+  const bool is_doubted =
+      !is_well && (is_doubted_ || is_refused || failed_checks_ > kLateChecksMax);
+  if (std::exchange(is_doubted_, is_doubted) != is_doubted) {
+    doubt();
+  }
+}
+
+void ServerKeeper::doubt() {
+  if (!is_doubted_) {
+    doubted_until_ = context_.loop.now() + pool::settle_time(options_);
+  }
+  context_.publish_soon();
+}
+
+/// Requests for a server that has never answered fail with their real reason.
+bool ServerKeeper::is_failing() const {
+  return watch_.state() != backend::ServerWatch::State::In ||
+         (is_doubted_ && health_->has_answered());
+}
+
+base::SteadyTime ServerKeeper::doubted_until() const {
+  return is_failing() ? base::SteadyTime::max() : doubted_until_;
+}
+
+/// Where keys are diverted under the rules, the log has them all, or asks for a flush itself. Where
+/// they are diverted without the rules, any write may have gone elsewhere.
+bool ServerKeeper::must_flush() const {
+  return options_.on_return == backend::OnReturn::Flush && !options_.diversion.by_ejection &&
+         (health_->has_missed_write() || backend::diverts_keys(options_));
+}
+
 void ServerKeeper::note_contact(bool is_well) {
   if (is_well && !health_->has_answered()) {
     if (health_->is_silent()) {
       report(base::LogLevel::Notice, "backend has answered for the first time");
     }
-    health_->on_reply();
+    backend::returns_by_itself(options_) && !is_watched() ? health_->on_probed()
+                                                          : health_->on_reply();
   } else if (!is_well && address_.is_set() && health_->on_unanswered_check()) {
     if (!health_->is_down()) {
       outage_.since = base::WallTime::clock::now();
@@ -464,6 +522,7 @@ void ServerKeeper::flush() {
 
 void ServerKeeper::on_flushed(bool is_done) {
   if (is_done) {
+    health_->set_missed_write(false);
     replay_deletes();
     return;
   }
@@ -472,20 +531,41 @@ void ServerKeeper::on_flushed(bool is_done) {
   await_check();
 }
 
-base::Result<void> ServerKeeper::open_delete_log() {
-  if (!options_.delete_log.is_on()) {
+base::Result<void> ServerKeeper::open_logs(const std::string& shard) {
+  if (!options_.delete_log.is_on() && !options_.diversion.is_on()) {
     return {};
   }
-  auto log = context_.delete_logs->open(backend::delete_log_path(options_, server_));
-  if (!log) {
-    return base::Error(log.error().code(), "delete_log: " + log.error().text());
+  auto logs = context_.delete_logs->open(options_, server_, shard);
+  if (!logs) {
+    return base::Error(logs.error().code(), "delete_log: " + logs.error().text());
+  }
+  if (deletes_ != nullptr && deletes_->log() == logs->missed) {
+    return {};
+  }
+  if (options_.diversion.is_on() && logs->missed->is_pending()) {
+    // An earlier process has diverted its keys, or the shard has a new primary.
+    doubted_until_ = context_.loop.now() + pool::settle_time(options_);
   }
   deletes_ = std::make_unique<DeleteKeeper>(
       DeleteKeeper::Setup{context_, options_, server_,
                           DeleteKeeper::FindEndpoint::to<&ServerKeeper::replay_endpoint>(this),
                           DeleteKeeper::OnReplayed::to<&ServerKeeper::on_replayed>(this)},
-      std::move(log).value());
+      std::move(logs).value());
+  if (is_started_) {
+    deletes_->start();
+  }
   return {};
+}
+
+void ServerKeeper::close_logs() {
+  deletes_.reset();
+  if (std::exchange(awaits_replay_, false)) {
+    await_check();
+  }
+}
+
+pool::PoolSnapshot::Leftovers ServerKeeper::leftovers() const {
+  return deletes_ == nullptr ? pool::PoolSnapshot::Leftovers() : deletes_->leftovers();
 }
 
 std::shared_ptr<backend::DeleteLog> ServerKeeper::delete_log() const {
@@ -514,6 +594,10 @@ std::optional<backend::Endpoint> ServerKeeper::replay_endpoint() const {
 
 void ServerKeeper::on_replayed(const base::Result<void>& outcome) {
   const bool was_awaited = std::exchange(awaits_replay_, false);
+  if (outcome && options_.diversion.by_failover &&
+      deletes_->leftovers().in_stand_ins->is_pending()) {
+    doubt();  // A route has diverted keys, perhaps without any check failing.
+  }
   if (outcome && was_awaited) {
     bring_back();
   } else if (outcome && !has_fallen()) {

@@ -9,6 +9,9 @@
 // back; checks only tell them earlier. In a pool with replicas, some servers get no requests that
 // would show their failure or their return, so the keeper checks them all.
 //
+// A server that requests have found down is checked until it answers. In a pool that diverts keys,
+// all servers are checked, and one that others may have ejected is doubted (pool/diversion.h).
+//
 // A server that has never answered is checked until it does, also without `check_interval`. After
 // the first failure it is reported as down. It keeps its keys, because it may just be starting.
 //
@@ -33,11 +36,8 @@
 #include "proxy/backend/options.h"
 #include "proxy/backend/probe.h"
 #include "proxy/backend/server_watch.h"
+#include "proxy/pool/snapshot.h"
 #include "server/runtime/pools/keeper_context.h"
-
-namespace kvferry::backend {
-class DeleteLog;
-}
 
 namespace kvferry::runtime {
 
@@ -90,8 +90,18 @@ class ServerKeeper {
   /// The address is unset while the server's name has none.
   const net::Address& address() const { return address_; }
   const std::shared_ptr<backend::BackendHealth>& health() const { return health_; }
-  /// Returns null unless the pool has a `delete_log`.
+  /// Makes the server a shard's primary, which has logs if the pool needs them. `shard` is the
+  /// shard's lasting name, or is empty. It fails only for a pool with a `delete_log`.
+  base::Result<void> open_logs(const std::string& shard);
+  /// Makes it a replica.
+  void close_logs();
+  /// These return null if the server has no such logs.
   std::shared_ptr<backend::DeleteLog> delete_log() const;
+  pool::PoolSnapshot::Leftovers leftovers() const;
+  /// Returns whether the server has failed, as far as the checks of a diverting pool can tell.
+  bool is_failing() const;
+  /// Until then, other proxies may have diverted its keys although this one has not.
+  base::SteadyTime doubted_until() const;
   /// Returns true while the first lookup of the server's name has no outcome.
   bool is_resolving() const;
   /// Returns true if the server has no address, and either is new to a running pool or has a name
@@ -135,7 +145,9 @@ class ServerKeeper {
   bool is_watched() const;
   void flush();
   void on_flushed(bool is_done);
-  base::Result<void> open_delete_log();
+  void follow_doubt(bool is_well);
+  void doubt();
+  bool must_flush() const;
   void replay_deletes();
   std::optional<backend::Endpoint> replay_endpoint() const;
   void on_replayed(const base::Result<void>& outcome);
@@ -156,9 +168,13 @@ class ServerKeeper {
   std::unique_ptr<backend::AddressSearch> search_;
   std::unique_ptr<backend::Probe> prober_;
   std::unique_ptr<backend::Probe> flusher_;
-  std::unique_ptr<DeleteKeeper> deletes_;  // Null unless the pool has a `delete_log`.
+  std::unique_ptr<DeleteKeeper> deletes_;  // Null unless it has logs.
+  std::uint32_t failed_checks_ = 0;        // In a row.
+  bool is_doubted_ = false;                // The last checks have failed.
+  base::SteadyTime doubted_until_{};
   bool awaits_replay_ = false;  // The server is healthy again, and returns after the replay.
   bool may_be_absent_ = false;
+  bool is_started_ = false;
   std::uint64_t ejections_ = 0;
   base::WallTime ejected_at_{};
   base::WallTime taken_out_at_{};

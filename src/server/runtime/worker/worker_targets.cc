@@ -116,6 +116,7 @@ void WorkerTargets::apply(const Plan& plan, backend::PoolEvents& events) {
       .loop = loop_, .calls = calls_, .budget = *setup_.budget, .events = events};
   apply_pools(plan, context);
   apply_ring_store(plan, context);
+  connect_stand_ins();
   const auto find_leaf = [this](std::string_view name) -> call::Target& {
     if (pool::Pool* const pool = pools_.find(std::string(name))) {
       pool->check_meta_commands();
@@ -164,6 +165,18 @@ void WorkerTargets::apply_pools(const Plan& plan, const pool::PoolContext& conte
     flush_delay_ = std::max(flush_delay_, pool.options().flush_delay);
     const std::string& gutter = pool.options().gutter.pool;
     pool.set_gutter(gutter.empty() ? nullptr : &pool_or_store(gutter));
+  };
+  pools_.for_each(connect);
+  redis_pools_.for_each(connect);
+}
+
+void WorkerTargets::connect_stand_ins() {
+  const auto connect = [this](auto& pool) {
+    std::vector<pool::StandIn> stand_ins;
+    for (const backend::StandInPool& named : pool.options().diversion.stand_ins) {
+      stand_ins.push_back({.target = &target(named.name), .protocol = named.protocol});
+    }
+    pool.set_stand_ins(stand_ins);
   };
   pools_.for_each(connect);
   redis_pools_.for_each(connect);

@@ -62,6 +62,7 @@ class WorkerTargets {
  private:
   call::Target& pool_or_store(const std::string& name);
   void apply_pools(const Plan& plan, const pool::PoolContext& context);
+  void connect_stand_ins();
   void retire_removed_pools();
   void apply_ring_store(const Plan& plan, const pool::PoolContext& context);
 

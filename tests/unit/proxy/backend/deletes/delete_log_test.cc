@@ -11,6 +11,19 @@ namespace kvferry::backend::delete_log_test {
 namespace {
 
 constexpr std::size_t kLimit = 100;
+constexpr LogLimit kLosing{.bytes_max = kLimit};
+constexpr LogLimit kRefusing{.bytes_max = kLimit, .refuses = true};
+
+std::string packed(std::string_view key) {
+  std::string record;
+  pack_delete({.kind = DeleteRecord::Kind::RedisKey, .key = key}, record);
+  return record;
+}
+
+/// With the header, its record fills a log.
+std::string longest_key() {
+  return std::string(kLimit - kDeleteLogHeader.size() - kDeleteOverheadBytes, 'x');
+}
 
 /// Two objects with one path behave like two processes.
 class DeleteLogTest : public testing::Test {
@@ -26,21 +39,25 @@ class DeleteLogTest : public testing::Test {
 
 TEST_F(DeleteLogTest, StaysPendingUntilRecordsThatArriveDuringTheReplayAreConfirmed) {
   EXPECT_FALSE(log_->is_pending());
-  log_->append("one", 1, kLimit);
+  log_->append(packed("one"), kLosing);
   ASSERT_TRUE(log_->claim());
-  EXPECT_EQ(log_->read(0, kLimit), "one");
-  log_->append("two", 1, kLimit);
-  EXPECT_EQ(log_->read(3, kLimit), "two");
+  EXPECT_EQ(log_->read(0, kLimit), packed("one"));
+  log_->append(packed("two"), kLosing);
+  EXPECT_EQ(log_->read(packed("one").size(), kLimit), packed("two"));
   EXPECT_TRUE(log_->is_pending());
-  EXPECT_EQ(log_->read(6, kLimit), "");
+  EXPECT_EQ(log_->read(2 * packed("one").size(), kLimit), "");
   EXPECT_FALSE(log_->is_pending());
   EXPECT_EQ(wakes_, 1);
 }
 
 TEST_F(DeleteLogTest, IsLostOneByteBeyondItsLimitAndRestartsWithAFlush) {
-  log_->append(std::string(kLimit - kDeleteLogHeader.size(), 'x'), 1, kLimit);
+  log_->append(packed(longest_key()), kLosing);
   EXPECT_FALSE(log_->loss());
-  log_->append("x", 1, kLimit);
+  ASSERT_TRUE(log_->claim());
+  log_->read(0, kLimit);
+  log_->read(kLimit - kDeleteLogHeader.size(), kLimit);
+  log_->release();
+  log_->append(packed(longest_key() + "x"), kLosing);
   EXPECT_TRUE(open()->loss());
   ASSERT_TRUE(log_->claim());
   EXPECT_EQ(log_->read(0, kLimit), std::nullopt);
@@ -52,7 +69,7 @@ TEST_F(DeleteLogTest, IsLostOneByteBeyondItsLimitAndRestartsWithAFlush) {
 
 TEST_F(DeleteLogTest, ASuccessorSeesTheRecordsOfItsPredecessorAtOnce) {
   const auto successor = open();
-  log_->append("one", 1, kLimit);
+  log_->append(packed("one"), kLosing);
   EXPECT_TRUE(successor->is_pending());
   ASSERT_TRUE(log_->claim());
   EXPECT_FALSE(log_->claim());
@@ -62,13 +79,45 @@ TEST_F(DeleteLogTest, ASuccessorSeesTheRecordsOfItsPredecessorAtOnce) {
 }
 
 TEST_F(DeleteLogTest, RemovalLosesRecordsButEndsALoss) {
-  log_->append("one", 1, kLimit);
+  log_->append(packed("one"), kLosing);
   std::filesystem::remove(log_->path());
   ASSERT_TRUE(log_->refresh());
   EXPECT_TRUE(log_->loss());
   std::filesystem::remove(log_->path());
   ASSERT_TRUE(log_->refresh());
   EXPECT_FALSE(log_->is_pending());
+}
+
+TEST_F(DeleteLogTest, ARefusingLogKeepsItsRecordsAndStillTakesTheirKeys) {
+  for (const auto& log : {log_, DeleteLog::in_memory([] {})}) {
+    EXPECT_FALSE(log->append(packed(longest_key() + "x"), kRefusing));
+    EXPECT_FALSE(log->is_pending());
+    EXPECT_TRUE(log->append(packed(longest_key()), kRefusing));
+    EXPECT_FALSE(log->append(packed("other"), kRefusing));
+    EXPECT_TRUE(log->append(packed(longest_key()), kRefusing));
+    ASSERT_TRUE(log->claim());
+    EXPECT_EQ(log->read(0, kLimit), packed(longest_key()));
+  }
+}
+
+TEST_F(DeleteLogTest, AKeyIsLoggedAgainOnceTheReplayHasReadIt) {
+  for (const auto& log : {log_, DeleteLog::in_memory([] {})}) {
+    log->append(packed("key"), kRefusing);
+    log->append(packed("key"), kRefusing);
+    ASSERT_TRUE(log->claim());
+    EXPECT_EQ(log->read(0, kLimit), packed("key"));
+    log->append(packed("key"), kRefusing);
+    EXPECT_EQ(log->read(packed("key").size(), kLimit), packed("key"));
+  }
+}
+
+TEST(DeleteLogInMemory, HoldsEachOfManyKeysOnce) {
+  constexpr std::uint64_t kCount = 5000;
+  const auto log = DeleteLog::in_memory([] {});
+  for (std::uint64_t i = 0; i < 3 * kCount; ++i) {
+    log->append(packed(std::to_string(i % kCount)), {.bytes_max = std::uint64_t{1} << 20});
+  }
+  EXPECT_EQ(log->figures().missed, kCount);
 }
 
 TEST(DeleteLogPath, TellsSimilarSocketsApartWithinTheDirectory) {

@@ -169,10 +169,17 @@ TEST_F(PoolKeeperTest, ABackendIsFlushedBeforeItIsUsedAgain) {
   const auto keeper = make();
   keeper->start();
   fail(*keeper, 1);
+  keeper->snapshot()->health[1]->set_missed_write(true);
   keeper->on_down("b");
   ASSERT_TRUE(rig_.run_until([&] { return !keeper->snapshot()->health[1]->is_down(); }));
   EXPECT_EQ(backend.asked, "version\r\nflush_all\r\n");
   EXPECT_EQ(published_, 2);
+
+  // It misses no write in its second absence.
+  fail(*keeper, 1);
+  keeper->on_down("b");
+  ASSERT_TRUE(rig_.run_until([&] { return !keeper->snapshot()->health[1]->is_down(); }));
+  EXPECT_EQ(backend.asked, "version\r\nflush_all\r\nversion\r\n");
 }
 
 TEST_F(PoolKeeperTest, UnderNextOtherKeysStayWhereTheyAre) {

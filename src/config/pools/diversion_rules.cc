@@ -1,0 +1,102 @@
+#include "config/pools/diversion_rules.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace kvferry::config {
+namespace {
+
+using route::RouteKind;
+using route::RouteSpec;
+
+/// Where any server may hold a key, no server has a value that could be outdated by its absence.
+bool has_lasting_owners(const PoolConfig& pool) {
+  return pool.options.placement.distribution != placement::DistributionKind::Random;
+}
+
+bool gets_only_reads(const RouteSpec& parent, std::size_t child) {
+  if (parent.kind == RouteKind::ReadWrite) {
+    return child == 0;
+  }
+  return parent.kind == RouteKind::Commands && child < parent.commands.size() &&
+         memcache::is_retrieval(parent.commands[child]);
+}
+
+/// Calls `visit(route, is_redis)` for `spec` and the routes below it that a write can reach.
+template <typename Visit>
+void for_each_writing_route(const RouteSpec& spec, bool is_redis, const Visit& visit) {
+  visit(spec, is_redis);
+  for (std::size_t i = 0; i < spec.children.size(); ++i) {
+    if (!gets_only_reads(spec, i)) {
+      for_each_writing_route(spec.children[i], is_redis != (spec.kind == RouteKind::Bridge), visit);
+    }
+  }
+}
+
+/// Returns how many leading children of `spec` own their keys. Children in a random order are equal
+/// caches, of which none is a key's owner.
+std::size_t count_owning_children(const RouteSpec& spec) {
+  if (spec.kind == RouteKind::ZoneFailover) {
+    return 1;
+  }
+  if (spec.kind != RouteKind::Failover || spec.failover.sticky != route::Sticky::Off) {
+    return 0;
+  }
+  return spec.failover.shuffles ? spec.failover.fixed_children : spec.children.size();
+}
+
+void add_stand_in(backend::DiversionOptions& diversion, const std::string& name, bool is_redis) {
+  const backend::StandInPool stand_in{
+      .name = name, .protocol = is_redis ? backend::Protocol::Redis : backend::Protocol::Memcached};
+  if (std::ranges::count(diversion.stand_ins, stand_in) == 0) {
+    diversion.stand_ins.push_back(stand_in);
+  }
+}
+
+void add_failover(const RouteSpec& spec, bool is_redis, const std::string& pool,
+                  backend::DiversionOptions& diversion) {
+  bool follows_pool = false;
+  for (std::size_t i = 0; i < spec.children.size(); ++i) {
+    bool has_pool = false;
+    for_each_writing_route(spec.children[i], is_redis,
+                           [&](const RouteSpec& leaf, bool is_in_redis) {
+                             if (leaf.kind == RouteKind::Pool && leaf.pool_name == pool) {
+                               has_pool = true;
+                             } else if (leaf.kind == RouteKind::Pool && follows_pool) {
+                               diversion.by_failover = true;
+                               add_stand_in(diversion, leaf.pool_name, is_in_redis);
+                             }
+                           });
+    follows_pool = follows_pool || (has_pool && i < count_owning_children(spec));
+  }
+}
+
+}  // namespace
+
+bool is_diverted_by_ejection(const PoolConfig& pool) {
+  const backend::PoolOptions& options = pool.options;
+  const bool is_as_in_twemproxy = pool.dialect != Dialect::Kvferry &&
+                                  options.on_down == backend::OnDown::Rehash &&
+                                  options.on_return == backend::OnReturn::Serve;
+  return backend::diverts_keys(options) && has_lasting_owners(pool) && !is_as_in_twemproxy;
+}
+
+backend::DiversionOptions diversion_of(const Model& model, const PoolConfig& pool) {
+  backend::DiversionOptions diversion{.by_ejection = is_diverted_by_ejection(pool)};
+  if (diversion.by_ejection && !pool.options.gutter.pool.empty()) {
+    add_stand_in(diversion, pool.options.gutter.pool, pool.is_redis());
+  }
+  for (const RouteConfig& entry : model.process.routes) {
+    if (entry.mcrouter || !has_lasting_owners(pool)) {
+      continue;
+    }
+    for_each_writing_route(entry.spec, entry.is_redis, [&](const RouteSpec& spec, bool is_redis) {
+      if (count_owning_children(spec) != 0) {
+        add_failover(spec, is_redis, pool.name, diversion);
+      }
+    });
+  }
+  return diversion;
+}
+
+}  // namespace kvferry::config
