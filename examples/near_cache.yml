@@ -19,4 +19,4 @@ main:
   protocol: memcache
   hash: murmur
   check_interval: 1s
-  servers: ["127.0.0.1:11212"]
+  servers: ["127.0.0.1:11212 one"]

@@ -24,8 +24,8 @@ users:
   backlog: 1024
   preconnect: true
   servers:
-   - 127.0.0.1:11212:3
-   - 127.0.0.1:11213:1
+   - 127.0.0.1:11212:3 127.0.0.1:11212
+   - 127.0.0.1:11213:1 127.0.0.1:11213
 
 # Random: each request goes to a random server.
 scratch:
@@ -34,8 +34,8 @@ scratch:
   timeout: 100
   tcpkeepalive: true
   servers:
-   - 127.0.0.1:11212:1
-   - 127.0.0.1:11213:1
+   - 127.0.0.1:11212:1 127.0.0.1:11212
+   - 127.0.0.1:11213:1 127.0.0.1:11213
 
 # Clients connect through a Unix socket.
 local:
@@ -45,5 +45,5 @@ local:
   timeout: 1000
   server_connections: 2
   servers:
-   - 127.0.0.1:11212:1
-   - 127.0.0.1:11213:1
+   - 127.0.0.1:11212:1 127.0.0.1:11212
+   - 127.0.0.1:11213:1 127.0.0.1:11213

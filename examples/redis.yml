@@ -22,8 +22,8 @@ queues:
   check_interval: 1s
   on_down: keep
   servers:
-    - 127.0.0.1:6381
-    - 127.0.0.1:6382
+    - 127.0.0.1:6381:1 127.0.0.1:6381
+    - 127.0.0.1:6382:1 127.0.0.1:6382
 
 local:
   protocol: store

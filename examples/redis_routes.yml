@@ -20,10 +20,10 @@ main:
   hash: murmur
   hash_tag: "{}"
   check_interval: 1s
-  servers: ["127.0.0.1:6379"]
+  servers: ["127.0.0.1:6379 one"]
 next:
   protocol: redis
   hash: murmur
   hash_tag: "{}"
   check_interval: 1s
-  servers: ["127.0.0.1:6380"]
+  servers: ["127.0.0.1:6380 two"]

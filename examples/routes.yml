@@ -22,11 +22,11 @@ main:
   protocol: memcache
   hash: murmur
   check_interval: 1s
-  servers: ["127.0.0.1:11212"]
+  servers: ["127.0.0.1:11212 one"]
 other:
   protocol: memcache
   hash: murmur
   check_interval: 1s
-  servers: ["127.0.0.1:11213"]
+  servers: ["127.0.0.1:11213 two"]
 gutter:
   protocol: store

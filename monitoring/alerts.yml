@@ -117,6 +117,17 @@ groups:
           summary: Pool {{ $labels.pool }} on {{ $labels.instance }} has no healthy backend.
           description: Its requests fail, unless a gutter pool or a route takes them. Check the servers, DNS and the network.
 
+      # Placements differ for a short time whenever a new file is rolled out.
+      - alert: KvferryPlacementsDiffer
+        expr: count by (job, pool) (count by (job, pool, digest) (kvferry_pool_placement_info)) > 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: The proxies of {{ $labels.job }} have {{ $value }} different placements of pool {{ $labels.pool }}.
+          description: >-
+            They send some keys to different servers, so clients miss each other's writes. kvferry_pool_placement_info shows
+            which instances differ. Give them the same file, and reload.
+
       - alert: KvferryTopologyStale
         expr: kvferry_topology_age_seconds > 120 and kvferry_topology_last_refresh_failed == 1
         for: 1m

@@ -37,6 +37,30 @@ tests:
         eval_time: 8m
         exp_samples: []
 
+  - name: placements alert if they differ for 15 minutes within a job, but not during a quick rollout
+    interval: 1m
+    input_series:
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="a", pool="main", digest="1"}', values: 1x30}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="b", pool="main", digest="1"}', values: 1x30}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="c", pool="main", digest="2"}', values: 1x20 stale}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="c", pool="main", digest="1"}', values: _x21 1x9}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="a", pool="rolled", digest="3"}', values: 1x3 stale}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="a", pool="rolled", digest="4"}', values: _x4 1x26}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="b", pool="rolled", digest="3"}', values: 1x12 stale}
+      - {series: 'kvferry_pool_placement_info{job="shop", instance="b", pool="rolled", digest="4"}', values: _x13 1x17}
+      - {series: 'kvferry_pool_placement_info{job="blog", instance="d", pool="main", digest="5"}', values: 1x30}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 14m
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryPlacementsDiffer", severity="critical", job="shop", pool="main"}', value: 1}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 22m
+        exp_samples: []
+
   - name: limits alert above 90 percent, and a memory limit of zero is no limit
     interval: 1m
     input_series:

@@ -192,10 +192,12 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W50 | `maxmemory` of a managed store above the memory of the host or the container (`check` only) |
 | W60 | ineffective `commands` entry for a known command |
 | W70 | `${NAME}` in a file without `kvferry:`, which takes it as it is written |
+| W80 | keys leave a server that stays in its pool (a reload, and `check --against`) |
 | N01 | `client_connections` applies, unlike in twemproxy |
 | N02 | no `timeout`, so a silent server blocks its clients forever |
 | N03 | old name of a ring's distribution |
 | N04 | setting that is accepted without effect |
+| N10 | no key leaves a server that stays in its pool (`check --against` only) |
 )";
 
 /// Some keys are read as text and parsed by their setters. Returns the type that a user writes.

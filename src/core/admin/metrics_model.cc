@@ -27,6 +27,7 @@ constexpr auto kStateMembers = std::to_array<StateMember>({
     {.key = "backends", .is_array = true},
     {.key = "script_backends", .is_array = true, .is_optional = true},
     {.key = "failing_script_backends", .is_array = true, .is_optional = true},
+    {.key = "placements", .is_array = true, .is_optional = true, .label_key = "pool"},
     {.key = "topologies", .is_array = true, .is_optional = true},
     {.key = "pubsub", .is_array = true},
     {.key = "tls", .is_array = true},

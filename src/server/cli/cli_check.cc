@@ -14,19 +14,23 @@
 #include "core/base/text.h"
 #include "core/base/text_file.h"
 #include "lua/script_file.h"
+#include "server/cli/cli_against.h"
 #include "server/cli/start_check.h"
 #include "server/cli/subcommand.h"
+#include "server/runtime/fleet/key_moves.h"
 
 namespace kvferry::cli {
 namespace {
 
 constexpr std::string_view kCheckUsage =
-    "usage: kvferry check [--json] [--strict] FILE|DIRECTORY...\n"
-    "       kvferry check [--json] [--arg TEXT] FILE.lua...\n"
+    "usage: kvferry check [--json] [--strict] [--against OLD] FILE|DIRECTORY...\n"
+    "       kvferry check [--json] [--strict] [--against OLD] [--arg TEXT] FILE.lua...\n"
     "Reads the files as one configuration and reports what is wrong with it.\n"
     "It also reads the secrets and runs the Lua scripts that the files name.\n"
     "A secret or script that is missing here is a warning, or an error with --strict.\n"
-    "Lua files are run as by `kvferry memcached`, with --arg in the place of proxy_arg.\n";
+    "Lua files are run as by `kvferry memcached`, with --arg in the place of proxy_arg.\n"
+    "--against prints the share of each pool's keys that get another server than with OLD.\n"
+    "Keys that leave a server which stays are a warning, or an error with --strict.\n";
 
 /// A file for the route library usually has a line that begins with a call of `routes`, and leaves
 /// the proxy's own functions to the library.
@@ -67,7 +71,6 @@ std::string settle_check_options(CheckOptions& options) {
   if (options.is_lua && !std::ranges::all_of(options.paths, is_script)) {
     return "check YAML files without Lua files and --arg; they name their scripts under 'lua'";
   }
-  options.is_strict = options.is_strict || options.is_lua;
   return options.paths.empty() ? "no file given" : "";
 }
 
@@ -76,7 +79,8 @@ config::Loaded check_server(const CheckOptions& options, config::LoadedServer se
   if (!loaded.model || loaded.files.empty()) {
     return std::move(loaded);
   }
-  const auto absence = options.is_strict ? config::Severity::Error : config::Severity::Warning;
+  const auto absence =
+      options.is_strict || options.is_lua ? config::Severity::Error : config::Severity::Warning;
   std::ranges::move(check_start(*loaded.model, server.node, loaded.files.front(), absence),
                     std::back_inserter(loaded.problems));
   for (config::Problem& problem : loaded.problems) {
@@ -110,6 +114,33 @@ config::Loaded load_and_check(const CheckOptions& options) {
   return std::move(second.model ? second : first);
 }
 
+/// Returns a problem for each pool, or the errors that prevent the comparison with the old files.
+std::vector<config::Problem> check_against(const CheckOptions& options,
+                                           const config::Model& model) {
+  CheckOptions old_options{.paths = options.old_paths};
+  std::string obstacle = settle_check_options(old_options);
+  if (obstacle.empty()) {
+    old_options.lua_argument = old_options.is_lua ? options.lua_argument : std::nullopt;
+    config::Loaded old = load_and_check(old_options);
+    if (!old.model) {
+      std::erase_if(old.problems, [](const config::Problem& problem) {
+        return problem.severity != config::Severity::Error;
+      });
+      return std::move(old.problems);
+    }
+    auto compared =
+        compare_placements(*old.model, model, options.paths.front(),
+                           options.is_strict ? config::Severity::Error : config::Severity::Warning);
+    if (compared) {
+      return std::move(compared).value();
+    }
+    obstacle = compared.error().text();
+  }
+  return {{.code = "E-lua",
+           .where = {.file = options.old_paths.front()},
+           .message = "cannot compare the pools: " + obstacle}};
+}
+
 }  // namespace
 
 std::optional<std::string> advise_on_scripts(const std::vector<std::string>& paths) {
@@ -125,27 +156,39 @@ std::optional<std::string> advise_on_scripts(const std::vector<std::string>& pat
 }
 
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err) {
-  const config::Loaded loaded = load_and_check(options);
+  config::Loaded loaded = load_and_check(options);
+  const std::vector<config::Problem> moves = loaded.model && !options.old_paths.empty()
+                                                 ? check_against(options, *loaded.model)
+                                                 : std::vector<config::Problem>();
+  const bool is_good = loaded.model && std::ranges::count(moves, config::Severity::Error,
+                                                          &config::Problem::severity) == 0;
   if (options.json) {
+    loaded.problems.insert(loaded.problems.end(), moves.begin(), moves.end());
     fmt::print(out, "{}", config::to_json(loaded.problems));
-    return loaded.model ? 0 : 1;
+    return is_good ? 0 : 1;
   }
   fmt::print(err, "{}", loaded.text());
   const std::string_view verdict = loaded.model ? "ok" : "invalid";
   for (const std::string& path : options.paths) {
     fmt::print(err, "{}: configuration file '{}' syntax is {}\n", options.program, path, verdict);
   }
-  return loaded.model ? 0 : 1;
+  for (const config::Problem& problem : moves) {
+    const bool is_share =
+        problem.severity == config::Severity::Notice || problem.code == runtime::kKeyMoveCode;
+    fmt::print(is_share ? out : err, "{}", config::to_text(problem));
+  }
+  return is_good ? 0 : 1;
 }
 
 int run_check(const std::vector<std::string>& arguments) {
   CheckOptions options;
   std::vector<std::string> lua_arguments;
-  const Subcommand command{
-      "check", std::string(kCheckUsage),
-      with_config_options(
-          {{"--json", &options.json}, {"--strict", &options.is_strict}, {"--arg", &lua_arguments}},
-          options.paths)};
+  const Subcommand command{"check", std::string(kCheckUsage),
+                           with_config_options({{"--json", &options.json},
+                                                {"--strict", &options.is_strict},
+                                                {"--arg", &lua_arguments},
+                                                {"--against", &options.old_paths}},
+                                               options.paths)};
   if (const std::optional<int> status = command.parse(arguments, options.paths)) {
     return *status;
   }

@@ -18,10 +18,13 @@ struct CheckOptions {
   std::string program = "kvferry";
   bool is_lua = false;  // The paths are scripts, as for memcached's proxy_config.
   std::optional<std::string> lua_argument{};
+  /// The configuration that `paths` will replace. With `is_strict`, keys that leave a server which
+  /// stays are an error.
+  std::vector<std::string> old_paths{};
 };
 
 /// Prints the problems, and then the verdict in nutcracker's words, to `err`. Returns the exit
-/// status: 0 if the configuration is usable, and otherwise 1.
+/// status: 0 if there is no error, and otherwise 1. The shares of moved keys go to `out`.
 int run_check(const CheckOptions& options, std::FILE* out, std::FILE* err);
 
 /// Takes the arguments after `check`. Returns the exit status, which is 2 for a usage error.

@@ -8,6 +8,8 @@
 #include "config/ring/dynomite_writer.h"
 #include "config/server_loader.h"
 #include "config/show.h"
+#include "config/syntax/address_text.h"
+#include "proxy/placement/server_label.h"
 #include "server/cli/backend_flags.h"
 #include "server/cli/command_line.h"
 #include "server/cli/mcrouter_mode.h"
@@ -24,6 +26,47 @@ constexpr std::string_view kConfigUsage =
     "                                        the file that does what these flags do\n"
     "       kvferry config keys               the reference of all keys, in Markdown\n";
 
+/// Gives each unnamed server the name from which its place is computed anyway. No key moves, and
+/// none of another server moves when the address changes later. Returns whether it has named any.
+bool name_servers(backend::PoolOptions& pool) {
+  using enum placement::DistributionKind;
+  const placement::PlacementOptions& rules = pool.placement;
+  // The other distributions ignore names and addresses.
+  const bool uses_names = rules.distribution == Ketama || rules.distribution == Modula ||
+                          rules.distribution == Rendezvous;
+  if (!uses_names || pool.topology.kind == backend::TopologyKind::Cluster) {
+    return false;
+  }
+  const auto name_of =
+      rules.distribution == Rendezvous ? placement::label_of
+      : rules.distribution == Ketama && rules.naming == placement::KetamaNaming::Libmemcached
+          ? placement::libmemcached_label_of
+          : placement::point_label_of;
+  bool has_named = false;
+  for (placement::ServerOptions& server : pool.servers) {
+    if (server.name.empty() && server.discovery == placement::Discovery::None) {
+      server.name = name_of(server);
+      has_named = true;
+    }
+  }
+  return has_named;
+}
+
+/// Returns the text of `proxy` with named servers. `pool` is what that text loads as.
+std::string with_named_servers(const FlagConfig& proxy, backend::PoolOptions pool) {
+  std::string yaml = proxy.yaml;
+  if (name_servers(pool)) {
+    std::vector<std::string> entries;
+    entries.reserve(pool.servers.size());
+    for (const placement::ServerOptions& server : pool.servers) {
+      entries.push_back(config::server_text(server, server.weight != 1));
+    }
+    const std::string list = config::yaml_flow_list(proxy.servers).text;
+    yaml.replace(yaml.rfind(list), list.size(), config::yaml_flow_list(entries).text);
+  }
+  return yaml;
+}
+
 int convert_backends(const Subcommand& command, const std::string& listen,
                      const std::vector<std::string>& backends) {
   const std::optional<config::Endpoint> endpoint = parse_listen_flag(listen);
@@ -36,10 +79,12 @@ int convert_backends(const Subcommand& command, const std::string& listen,
   }
   runtime::ConfigSource source;
   proxy->install(source);
-  if (const auto loaded = source.load(); !loaded) {
+  const auto loaded = source.load();
+  if (!loaded) {
     return fail_start(loaded.error().text());
   }
-  fmt::print("{}{}", proxy->yaml, proxy->yaml.ends_with('\n') ? "" : "\n");
+  const std::string yaml = with_named_servers(*proxy, loaded->model.pools.front().options);
+  fmt::print("{}{}", yaml, yaml.ends_with('\n') ? "" : "\n");
   return 0;
 }
 
@@ -58,7 +103,7 @@ int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::
 }
 
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err) {
-  const auto [loaded, node] = load_any_format(paths);
+  auto [loaded, node] = load_any_format(paths);
   if (!loaded.model) {
     fmt::print(err, "{}", loaded.text());
     return 1;
@@ -73,6 +118,12 @@ int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, st
     // A line break in a name would end the comment.
     const std::string line = config::headline(problem);
     fmt::print(out, "# {} {}\n", problem.code, config::printable(line, line.size()));
+  }
+  for (config::PoolConfig& pool : loaded.model->pools) {
+    // A ring node would take other names in its store's pool for another layout of its keys.
+    if (!node || pool.name != node->node.store_name()) {
+      name_servers(pool.options);
+    }
   }
   constexpr auto kForm = config::YamlForm::Changes;
   constexpr auto kSecrets = config::Secrets::Kept;

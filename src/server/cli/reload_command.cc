@@ -22,7 +22,7 @@
 namespace kvferry::cli {
 namespace {
 
-/// An outcome is the digit of one of these exit statuses, followed by the error's text.
+/// An outcome is the digit of one of these exit statuses, followed by the warnings or the error.
 enum class ReloadStatus : char { Done = '0', Refused = '1', NoAnswer = '3', NeedsRestart = '4' };
 
 constexpr base::Seconds kReloadWaitMax{60};
@@ -34,7 +34,7 @@ constexpr std::string_view kReloadUsage =
     "\n"
     "Makes that kvferry process reopen its log and reload its configuration, and waits for the\n"
     "outcome. Exit status: 0 reloaded, 1 refused, 2 usage error, 3 no answer, 4 refused because\n"
-    "a changed setting needs a restart.\n";
+    "a changed setting needs a restart. It warns if keys have left a server that stays.\n";
 
 struct OutcomeAddress {
   explicit OutcomeAddress(int number) {
@@ -115,6 +115,7 @@ int run_reload(const std::vector<std::string>& arguments) {
   const auto status =
       outcome ? static_cast<ReloadStatus>(outcome->front()) : ReloadStatus::NoAnswer;
   if (status == ReloadStatus::Done) {
+    fmt::print(stderr, "{}", outcome->substr(1));
     fmt::print("reloaded: process {} runs with its present files\n", pid);
   } else {
     fmt::print(stderr, "kvferry reload: {}\n",
@@ -123,13 +124,15 @@ int run_reload(const std::vector<std::string>& arguments) {
   return static_cast<char>(status) - '0';
 }
 
-void send_reload_outcome(int number, const base::Result<void>& outcome) {
-  std::string text(1, static_cast<char>(ReloadStatus::Done));
+void send_reload_outcome(int number, const base::Result<std::string>& outcome) {
+  ReloadStatus status = ReloadStatus::Done;
   if (!outcome) {
     const bool needs_restart = outcome.error().code() == base::ErrorCode::Unsupported;
-    text = static_cast<char>(needs_restart ? ReloadStatus::NeedsRestart : ReloadStatus::Refused) +
-           outcome.error().text().substr(0, kReloadOutcomeBytesMax - 1);
+    status = needs_restart ? ReloadStatus::NeedsRestart : ReloadStatus::Refused;
   }
+  const std::string text =
+      static_cast<char>(status) +
+      (outcome ? *outcome : outcome.error().text()).substr(0, kReloadOutcomeBytesMax - 1);
   const OutcomeAddress address(number);
   const base::Fd socket(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   // The command may have gone, and then nobody needs the outcome.

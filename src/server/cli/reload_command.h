@@ -17,7 +17,8 @@ namespace kvferry::cli {
 /// Returns the exit status, which the usage text describes.
 int run_reload(const std::vector<std::string>& arguments);
 
-/// Sends `outcome` to the command whose signal had `number`. It never blocks.
-void send_reload_outcome(int number, const base::Result<void>& outcome);
+/// Sends `outcome` to the command whose signal had `number`. A success holds the warnings, as
+/// lines of text. It never blocks.
+void send_reload_outcome(int number, const base::Result<std::string>& outcome);
 
 }  // namespace kvferry::cli

@@ -194,6 +194,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
                 .pools = pools_,
                 .ring = ring_,
                 .plans = plans_,
+                .configuration = view_,
                 .observation = observation_,
                 .admin_port = admin_,
                 .slow_log = operators_.redis().console().slow_log,
@@ -209,6 +210,7 @@ Server::Server(ServerOptions options, Configuration first, ControlContext contro
       admin_(control_,
              {.collect_metrics = [this] { return metrics_.collect(); },
               .reload = [this] { return reload(); },
+              .reload_warnings = [this] { return view_.warnings(); },
               .why_unready = [this] { return is_stopping_ ? "stopping" : ring_.unready_state(); },
               .add_routes =
                   [this](admin::AdminServer& server) {
@@ -254,8 +256,11 @@ void Server::request_reload() {
   control_loop().post([this] { reload(); });
 }
 
-void Server::request_reload(std::function<void(const base::Result<void>&)> done) {
-  control_loop().post([this, report = std::move(done)] {
+void Server::request_reload(std::function<void(const base::Result<std::string>&)> done) {
+  const auto report = [this, send = std::move(done)](const base::Result<void>& outcome) {
+    send(outcome ? base::Result<std::string>(view_.warnings()) : outcome.error());
+  };
+  control_loop().post([this, report] {
     const base::Result<void> applied =
         status_.is_draining ? base::Error(base::ErrorCode::Refused, "the server is shutting down")
                             : reload_configuration();
@@ -312,6 +317,8 @@ std::unique_ptr<ScriptControl> Server::make_scripts() {
           [this](const ScriptPools::RequestedPools& pools) {
             return pools_.open_script_pools(pools);
           },
+      .on_loaded = [this](const std::string& text,
+                          PlacedPools pools) { view_.on_scripts(text, std::move(pools)); },
       .tls_monitor = control_.tls.get()});
 }
 
@@ -463,6 +470,7 @@ base::Result<void> Server::apply(Configuration next) {
   }
 
   // Nothing can fail from here on.
+  view_.on_configuration(next);
   const DescriptorPlan descriptors = plan_descriptors(next, workers_.count(), options_.clients_max);
   warn_of_shortage(descriptors, log());
   // A limit from CONFIG SET maxclients stays in force unless the reserve changes.
@@ -522,6 +530,7 @@ base::Result<void> Server::reload_now(const std::optional<std::string>& text) {
 }
 
 base::Result<void> Server::reload_configuration() {
+  view_.begin_reload();
   const bool is_memcached = config().process.memcached.has_value();
   base::Result<void> applied = is_memcached ? reload_secrets() : load_and_apply();
   if (!applied) {

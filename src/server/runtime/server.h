@@ -32,6 +32,7 @@
 #include "server/runtime/cluster_client_drain.h"
 #include "server/runtime/control_context.h"
 #include "server/runtime/control_inbox.h"
+#include "server/runtime/fleet/configuration_view.h"
 #include "server/runtime/listeners/user_accounts.h"
 #include "server/runtime/management/admin_endpoint.h"
 #include "server/runtime/management/metrics_collector.h"
@@ -113,8 +114,9 @@ class Server {
   /// Loads the configuration again, and applies either all of it or none of it.
   void request_reload();
   /// Does the same, and passes the outcome to `done` once any Lua scripts have been reloaded too.
-  /// The error is Unsupported if a changed setting needs a restart.
-  void request_reload(std::function<void(const base::Result<void>&)> done);
+  /// A success has the warnings about moved keys, as lines of text. The error is Unsupported if a
+  /// changed setting needs a restart.
+  void request_reload(std::function<void(const base::Result<std::string>&)> done);
   /// Stops accepting clients after `shutdown_delay`, and lets requests finish within
   /// `drain_timeout`. Another request skips the rest of the delay, or else of the drain.
   void request_drain();
@@ -188,6 +190,7 @@ class Server {
   SentinelService sentinel_{{control_, workers_, ring_, plans_, client_limit_}};
   ClusterClientDrain client_drain_{control_, ring_, sentinel_.cluster_map()};
   std::unique_ptr<ScriptControl> scripts_;  // Null if the configuration has no scripts.
+  ConfigurationView view_{pools_, log()};
   StatsCommand stats_;
   OperatorCommands operators_;
   MetricsCollector metrics_;

@@ -29,6 +29,7 @@ struct ProcessState {
   std::uint64_t memory_used_bytes = 0;
   std::uint64_t memory_limit_bytes = 0;
   std::uint64_t config_version = 0;
+  std::string config_digest{};
   std::uint64_t reloads_ok = 0;
   std::uint64_t reloads_failed = 0;
   std::string last_reload_error{};  // Empty if the last reload succeeded.

@@ -64,7 +64,7 @@ kvferry:
   admin: {listen: '127.0.0.1:9115', token: of-admin}
   users: [user default off, user ops on >of-user +get]
   routes: [{listen: '127.0.0.1:22122', protocol: redis, redis_auth: of-routes, default: a}]
-a: {protocol: redis, redis_auth: "of-pool \\" \\\\ # \\x85 \\u2028 \\u00a0 \\u00e9", servers: ['127.0.0.1:6380']}
+a: {protocol: redis, redis_auth: "of-pool \\" \\\\ # \\x85 \\u2028 \\u00a0 \\u00e9", servers: ['127.0.0.1:6380 one']}
 """
 
 

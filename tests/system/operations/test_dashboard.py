@@ -23,6 +23,22 @@ def seconds_of(text: str) -> float:
     return sum(float(number) * {"s": 1, "min": 60}[unit] for number, unit in zip(words[::2], words[1::2]))
 
 
+def test_the_page_shows_the_digests_of_the_configuration_and_of_each_pool(page, kvferry, memcached, tmp_path):
+    admin, ports = AdminPort(), [memcached().port for _ in range(2)]
+    (tmp_path / "routes.lua").write_text('pools{ carts = { backends = { "127.0.0.1:%d" } } }\n' % ports[0]
+                                         + 'routes{ default = route_direct{ child = "carts" } }')
+    kvferry(pool("main", ports) + "kvferry:\n" + admin.settings
+            + "  lua: { file: routelib, arg: %s, listen: 127.0.0.1:0 }\n" % (tmp_path / "routes.lua"))
+    stats = admin.json("stats.json")
+    digests = {each["pool"]: each["digest"] for each in stats["placements"]}
+    page.driver.get(admin.url)
+    page.wait_text("#facts", "configuration " + stats["process"]["config_digest"])
+    page.wait_text("#pools", "placement " + digests["main"])
+    page.wait_text("#pools", "lua:carts: placement " + digests["lua:carts"])
+    save_screenshot(page, "digests")
+    check_phone_layout(page, "digests")
+
+
 def test_a_failing_backend_shows_in_every_section_and_recovers(page, kvferry, memcached, wire):
     admin, failing = AdminPort(), memcached()
     server = kvferry(pool("main", ["%s:1 steady" % memcached().address, "%s:1 failing" % failing.address], timeout=0)

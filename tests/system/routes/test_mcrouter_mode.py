@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import subprocess
 from pathlib import Path
@@ -55,7 +56,8 @@ def test_the_example_converts_to_the_same_configuration(tmp_path):
     assert "warning" not in run("check", EXAMPLE).stderr
     converted = tmp_path / "a.yml"
     converted.write_text(run("config", "convert", "-c", EXAMPLE).stdout)
-    assert run("config", "show", "-c", converted).stdout == run("config", "show", "-c", EXAMPLE).stdout
+    unnamed = re.sub(r'(?m)^    - "(\S+) \S+"$', r"    - \1", run("config", "show", "-c", converted).stdout)
+    assert unnamed == run("config", "show", "-c", EXAMPLE).stdout
     assert "ch3: bucket 1 of 2" in run("explain", "-c", EXAMPLE, "/././user:582|#|x").stdout
     assert "run 'kvferry mcrouter" in run("-t", "-c", EXAMPLE, status=1).stderr
 

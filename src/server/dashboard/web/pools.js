@@ -66,8 +66,9 @@ function backendColumns(rates, hasRoles) {
 /**
  * Groups the backends by pool. Failing pools and backends come first, so that they show without scrolling.
  * @param {Backend[]} backends
+ * @param {Map<string, string>} digests The placement of each pool.
  */
-function poolGroups(backends) {
+function poolGroups(backends, digests) {
   /** @type {Map<string, Backend[]>} */
   const pools = new Map();
   for (const backend of [...backends.filter((each) => !isHealthy(each)), ...backends.filter(isHealthy)]) {
@@ -79,6 +80,7 @@ function poolGroups(backends) {
     const healthy = members.filter(isHealthy).length;
     return {
       heading: [name, element("span", healthy < members.length ? "bad" : "muted", `${healthy} of ${members.length} healthy`),
+        digests.has(name) && element("span", "muted detail", `placement ${digests.get(name)}`),
         members.length > POOL_ROWS_MAX && muted(`The first ${POOL_ROWS_MAX} are shown; stats.json has all.`)],
       rows: members.slice(0, POOL_ROWS_MAX),
     };
@@ -98,11 +100,15 @@ function topologyNote({ pool, source, shards, slots_covered: slots, age_seconds:
  * @param {Rates | null} rates
  */
 export function showPools(stats, rates) {
-  const { script_backends: scripted, topologies = [] } = stats;
+  const { script_backends: scripted, topologies = [], placements = [] } = stats;
   const backends = listedBackends(stats, rates);
   const hasRoles = topologies.some(({ source }) => source !== "dns");
+  const digests = new Map(placements.map(({ pool, digest }) => [pool, digest]));
+  const listed = new Set(backends.map(({ pool }) => pool));
+  const unlisted = placements.filter(({ pool }) => !listed.has(pool)).slice(0, POOL_ROWS_MAX);
   render("#pools",
-    backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends), outageText),
+    backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends, digests), outageText),
+    ...unlisted.map(({ pool, digest }) => note(element("b", "", `${pool}: `), `placement ${digest}`)),
     ...topologies.map(topologyNote),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",
       code("stats proxybe"), " reports on them."));

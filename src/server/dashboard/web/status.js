@@ -14,7 +14,8 @@ import { badge, banner } from "./widgets.js";
  */
 export function showLive({ process }, problems) {
   const facts = [location.host, `version ${process.version}`, `up ${seconds(process.uptime_seconds)}`,
-    `${plural(process.workers, "worker")} on ${process.io}`, `${bytes(process.resident_memory_bytes)} of memory`];
+    `${plural(process.workers, "worker")} on ${process.io}`, `${bytes(process.resident_memory_bytes)} of memory`,
+    `configuration ${process.config_digest}`];
   render("#facts", ...facts.map((fact) => element("li", "", fact)));
   render("#connection", process.draining ? badge("warn", "draining") : badge("good", "live"));
   render("#verdict", problems.length > 0 ? badge(problems[0].tone, plural(problems.length, "problem")) : badge("good", "healthy"));

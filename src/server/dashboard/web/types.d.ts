@@ -127,6 +127,7 @@ export interface Stats {
     memory_budget_limit_bytes: number;
     open_descriptors: number;
     descriptors_limit: number;
+    config_digest: string;
     last_reload_error: string;
   };
   listeners: Listener[];
@@ -134,6 +135,8 @@ export interface Stats {
   /** The memcached backends of Lua scripts that have been read from. */
   script_backends?: { label: string; hits: number; misses: number }[];
   failing_script_backends?: { label: string }[];
+  /** The pools whose servers are known, with those of scripts and the `hash` routes. */
+  placements?: { pool: string; digest: string }[];
   topologies?: Topology[];
   pubsub: { gaps: number }[];
   tls: { failures: Counts }[];

@@ -90,7 +90,7 @@ void AdminEndpoint::add_routes() {
         const std::string error = handlers_.reload();
         http::Response response;
         response.status = error.empty() ? 200 : 409;
-        response.body = error.empty() ? "reloaded\n" : error + "\n";
+        response.body = error.empty() ? "reloaded\n" + handlers_.reload_warnings() : error + "\n";
         return response;
       },
       "read the configuration again");

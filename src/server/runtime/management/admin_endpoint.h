@@ -26,6 +26,8 @@ class AdminEndpoint {
     std::function<admin::MetricsModel()> collect_metrics;
     /// Reloads the configuration and returns the error text, which is empty after a success.
     std::function<std::string()> reload;
+    /// Returns the warnings of the latest reload, as lines of text.
+    std::function<std::string()> reload_warnings = [] { return std::string(); };
     /// Returns why the server wants no new clients, or nothing if it is ready for them.
     std::function<std::string_view()> why_unready = [] { return std::string_view(); };
     /// If set, this registers further routes on each server that is opened.

@@ -139,6 +139,7 @@ admin::MetricsModel MetricsCollector::collect() const {
   admin::MetricsModel model;
   add_process(model);
   add_script_backends(model);
+  sources_.configuration.add_metrics_to(model);
   add_topology_metrics(sources_.pools, sources_.control.loop->now(), model);
   for (const auto& [name, keeper] : sources_.pools.configured()) {
     if (const std::shared_ptr<pool::RedisShared>& redis = keeper->snapshot()->redis) {
@@ -157,6 +158,7 @@ admin::MetricsModel MetricsCollector::collect() const {
 admin::MetricsModel MetricsCollector::describe() {
   admin::MetricsModel model;
   stats::describe_metrics(model);
+  ConfigurationView::describe_metrics(model);
   describe_topology_metrics(model);
   model.describe(kRedisPoolMetrics, kDurableMetrics, kTlsMetrics, kCertificateMetrics);
   ring::describe_metrics(model);
@@ -177,6 +179,7 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
       .memory_used_bytes = control.budget->used_bytes(),
       .memory_limit_bytes = control.budget->limit_bytes(),
       .config_version = sources_.plans.version(),
+      .config_digest = sources_.configuration.digest(),
       .reloads_ok = sources_.status.reloads_ok,
       .reloads_failed = sources_.status.reloads_failed,
       .last_reload_error = sources_.status.last_reload_error,

@@ -11,6 +11,7 @@
 #include "core/base/clock.h"
 #include "proxy/front/redis/slow_log.h"
 #include "server/runtime/control_context.h"
+#include "server/runtime/fleet/configuration_view.h"
 #include "server/runtime/management/admin_endpoint.h"
 #include "server/runtime/management/observation.h"
 #include "server/runtime/pools/pool_set.h"
@@ -45,6 +46,7 @@ class MetricsCollector {
     const PoolSet& pools;
     const RingService& ring;
     const PlanPublisher& plans;
+    const ConfigurationView& configuration;
     const Observation& observation;
     const AdminEndpoint& admin_port;
     const front::SlowLog& slow_log;

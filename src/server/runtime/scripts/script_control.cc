@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "lua/log_line.h"
+#include "server/runtime/fleet/public_text.h"
 #include "server/runtime/scripts/named_pool_kind.h"
 #include "server/runtime/worker/worker.h"
 
@@ -36,6 +37,8 @@ lua::StartArgument start_argument_of(const config::LuaOptions& options) {
 struct ScriptControl::Load {
   lua::LoadedScripts scripts;
   lua::ScriptLoad for_workers;
+  std::string public_text;
+  PlacedPools pools;
   std::mutex mutex;
   std::condition_variable is_done;
   std::size_t left = 0;
@@ -76,6 +79,8 @@ base::Result<std::shared_ptr<ScriptControl::Load>> ScriptControl::begin(std::siz
     const std::lock_guard<std::mutex> guard(stats_mutex_);
     ++counts_.reloads;
   }
+  // The files are read first, so that the digest never claims newer scripts than those that run.
+  const std::string public_sources = read_public_scripts(setup_.options);
   base::Result<lua::LoadedScripts> loaded = config_.load(setup_.loop.now());
   if (!loaded) {
     return base::Error(loaded.error().code(), "ERROR: " + loaded.error().text());
@@ -88,6 +93,8 @@ base::Result<std::shared_ptr<ScriptControl::Load>> ScriptControl::begin(std::siz
   }
   auto load = std::make_shared<Load>();
   load->scripts = std::move(loaded).value();
+  load->public_text = public_sources + public_text_of(load->scripts.value);
+  load->pools = placed_pools_of(load->scripts.value);
   load->for_workers.files = std::move(load->scripts.files);
   load->for_workers.value = std::move(load->scripts.value);
   load->for_workers.limits.active_max = share_of(load->scripts.active_request_limit, workers);
@@ -182,6 +189,7 @@ void ScriptControl::finish(const std::shared_ptr<Load>& load,
     });
   }
   if (is_good) {
+    setup_.on_loaded(load->public_text, std::move(load->pools));
     config_.settle();
     {
       const std::lock_guard<std::mutex> guard(stats_mutex_);

@@ -20,6 +20,7 @@
 #include "core/net/resolver.h"
 #include "core/watch/hub.h"
 #include "lua/config_state.h"
+#include "server/runtime/fleet/placed_pools.h"
 #include "server/runtime/scripts/script_addresses.h"
 #include "server/runtime/worker/script_worker.h"
 
@@ -45,6 +46,8 @@ class ScriptControl final : private lua::ConfigHost {
     std::function<bool(std::string_view words, std::string& out)> compose_stats;
     /// Opens Redis pools, and publishes them to the workers.
     std::function<base::Result<void>(const std::vector<lua::ConfigValue::RedisPool>&)> open_pools;
+    /// Runs when a load has come into force. `text` describes it, and holds no secret.
+    std::function<void(const std::string& text, PlacedPools pools)> on_loaded;
     net::TlsMonitor* tls_monitor = nullptr;
   };
   explicit ScriptControl(Setup setup);

@@ -1,5 +1,6 @@
 #include "server/runtime/scripts/script_trial.h"
 
+#include <chrono>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -96,6 +97,32 @@ base::Result<void> try_scripts(const config::LuaOptions& options, const config::
   base::Result<void> prepared = worker.prepare(load);
   worker.abort();
   return prepared;
+}
+
+base::Result<std::shared_ptr<const lua::ConfigValue>> load_script_pools(
+    const config::LuaOptions& options, const config::Model& model) {
+  struct Trial {
+    Trial(const config::LuaOptions& lua, const config::Model& pools)
+        : host(pools, warnings),
+          state(
+              {.files = lua.files,
+               .start_argument = lua::StartArgument::parse(lua.argument ? &*lua.argument : nullptr),
+               .host = &host,
+               .limits = {}}) {}
+
+    std::vector<std::string> warnings;
+    TrialHost host;
+    lua::ConfigState state;
+    lua::ConfigValue value;
+  };
+  const auto trial = std::make_shared<Trial>(options, model);
+  base::Result<lua::LoadedScripts> loaded = trial->state.load(std::chrono::steady_clock::now());
+  if (!loaded) {
+    return std::move(loaded).error();
+  }
+  trial->state.settle();
+  trial->value = std::move(loaded->value);
+  return std::shared_ptr<const lua::ConfigValue>(trial, &trial->value);
 }
 
 }  // namespace kvferry::runtime

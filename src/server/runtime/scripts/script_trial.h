@@ -3,6 +3,7 @@
 // Threads: the calling thread runs the scripts.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,7 @@
 #include "core/base/result.h"
 #include "core/net/loop.h"
 #include "core/net/tls_context.h"
+#include "lua/config_value.h"
 
 namespace kvferry::runtime {
 
@@ -21,5 +23,10 @@ namespace kvferry::runtime {
 base::Result<void> try_scripts(const config::LuaOptions& options, const config::Model& model,
                                net::Loop& loop, net::TlsMonitor& tls_monitor,
                                std::vector<std::string>& warnings);
+
+/// Runs the files of `options` and mcp_config_pools, and returns its result. That keeps the Lua
+/// state open, and must not outlive `model`.
+base::Result<std::shared_ptr<const lua::ConfigValue>> load_script_pools(
+    const config::LuaOptions& options, const config::Model& model);
 
 }  // namespace kvferry::runtime

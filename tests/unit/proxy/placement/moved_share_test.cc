@@ -46,7 +46,8 @@ TEST(MovedShare, ReplacingAnUnnamedServerMovesKeysOfTheOthers) {
 TEST(MovedShare, AnAddedServerTakesItsShareFromServersThatStayUnderEveryHash) {
   for (int hash = 0; hash <= static_cast<int>(HashKind::Atol); ++hash) {
     const PlacementOptions options{.hash = static_cast<HashKind>(hash),
-                                   .distribution = DistributionKind::Jump};
+                                   .distribution = DistributionKind::Jump,
+                                   .hash_tag = ""};
     const MovedShare share =
         moved_share(owners({kNamed[0], kNamed[1]}, options), owners(kNamed, options));
     EXPECT_NEAR(share.moved, 1.0 / 3, 0.02) << hash;
@@ -70,7 +71,7 @@ TEST(MovedShare, AChangedHashTagIsMeasuredOnKeysThatHaveIt) {
 }
 
 TEST(MovedShare, RandomDistributionsMoveNothing) {
-  const PlacementOptions random{.distribution = DistributionKind::Random};
+  const PlacementOptions random{.distribution = DistributionKind::Random, .hash_tag = ""};
   EXPECT_EQ(moved_share(owners(kNamed, random), owners(kNamed, random)).moved, 0);
   EXPECT_GT(moved_share(owners(kNamed), owners(kNamed, random)).from_staying, 0.6);
 }

@@ -200,7 +200,8 @@ TEST_F(Metrics, JsonEmptyModelIsExactlyThis) {
       R"({"process":{"version":"","io":"","uptime_seconds":0,"workers":0,"draining":false,)"
       R"("cpu_user_us":0,"cpu_system_us":0,"resident_memory_bytes":0,"memory_budget_used_bytes":0,)"
       R"("memory_budget_limit_bytes":0,"open_descriptors":0,"descriptors_limit":0,)"
-      R"("config_version":0,"reloads_ok":0,"reloads_failed":0,"last_reload_error":"",)"
+      R"("config_version":0,"config_digest":"",)"
+      R"("reloads_ok":0,"reloads_failed":0,"last_reload_error":"",)"
       R"("log_lines_lost":0,"admin_connections_rejected":0},"listeners":[],"backends":[],)"
       R"("pubsub":[],"tls":[],"certificates":{},"store":{},"routes":{},"near_caches":{}})"
       "\n");
