@@ -20,6 +20,8 @@ _kvferry() {
         --route-prefix --async-dir --asynclog-disable --big-value-split-threshold --server-timeout --log-path --admin'
       ;;
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
+    pool:) words='resize' options='' ;;
+    pool:*) options='--listen --pool --check --ignore --confirm --state --tls-cert --tls-key' ;;
     ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
       options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove --new-authority'
@@ -37,7 +39,7 @@ _kvferry() {
     *)
       options='--config --listen --backend --data-dir --password-file --admin --memory --workers --io --test-conf --daemonize
         --output --verbose --pid-file --stats-port --stats-addr --describe-stats --version'
-      [[ -n $command ]] || words='check config copy explain mcrouter memcached reload ring upgrade help version'
+      [[ -n $command ]] || words='check config copy explain mcrouter memcached pool reload ring upgrade help version'
       [[ $previous != --io ]] || words='auto uring epoll'
       ;;
   esac

@@ -59,6 +59,12 @@ _kvferry_command() {
         '--tsv[print one line for each key]' '--keys[count the keys of a file by backend]:file:_files' '*:key:'
       ;;
     mcrouter | memcached) _arguments -- ;;
+    pool)
+      _arguments '--listen[where the proxies reach the command]:address:' '--pool[resize this pool]:pool:' '--check[only check and count]' \
+        '*--ignore[excuse these clients of the servers]:address:' '--confirm[say yes to the running resize]' \
+        '--state[record the progress there]:file:_files' '--tls-cert[certificate]:file:_files' '--tls-key[its key]:file:_files' \
+        '1:action:(resize)' '2:old file:_files' '3:new file:_files'
+      ;;
     reload) _arguments '1:process:_pids' ;;
     ring) _kvferry_ring ;;
     upgrade) _arguments '1:takeover socket:_files' ;;
@@ -73,6 +79,7 @@ _kvferry() {
     'explain:show where a key goes'
     "mcrouter:serve with mcrouter's command line and JSON"
     "memcached:serve with memcached's command line"
+    'pool:give a pool other servers, and move its keys'
     'reload:reload a running process and wait for the outcome'
     'ring:inspect or operate a ring'
     'upgrade:replace a running process and keep its clients connected'

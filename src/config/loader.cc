@@ -15,7 +15,6 @@
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/routes/lua_reader.h"
-#include "config/routes/move_rules.h"
 #include "config/routes/route_reader.h"
 #include "config/rules.h"
 #include "config/syntax/secret.h"
@@ -287,10 +286,6 @@ class Loading {
     return is_below;
   }
 
-  std::ptrdiff_t count_references(const PoolConfig& pool) const {
-    return std::ranges::count(state_.pool_references, pool.name, &LoadState::PoolReference::name);
-  }
-
   /// Returns whether `pool` suits the use that `reference` makes of it, and reports an error if
   /// not.
   bool check_fit(LoadState::PoolReference& reference, const PoolConfig& pool) {
@@ -328,10 +323,6 @@ class Loading {
           "'{}' does not report changed keys, which a near cache with 'mode: tracked' needs",
           pool.name);
       problem.hint = "name a pool of Redis servers, or write mode: ttl";
-    } else if (const auto obstacle = find_move_obstacle(model_, pool, count_references(pool))) {
-      problem.message = fmt::format("'{}' cannot be part of a warmup with 'move: true': {}",
-                                    pool.name, obstacle->reason);
-      problem.hint = obstacle->hint;
     } else if (is_store && is_foreign) {
       problem.message =
           fmt::format("pool '{}' speaks {}, but this ring speaks {}", pool.name, spoken, wanted);

@@ -427,6 +427,10 @@ struct ProcessOptions {
   bool allows_shutdown = false;              // The `shutdown` command drains the server (-A).
   std::optional<MemcachedCompat> memcached;
 
+  /// Only `kvferry pool resize` sets this: the "user:password" with which memcached clients must
+  /// log in. It is read once, at the start, and equality ignores it.
+  std::string memcached_login{};
+
   friend bool operator==(const ProcessOptions& left, const ProcessOptions& right);
 };
 

@@ -142,6 +142,10 @@ KeyAdvice advise_on_key(const Node::Entry& entry, const Node& mapping,
                ? KeyAdvice{"put the password into a file, and name that in 'password_file'"}
                : advise_on_password(home, mapping);
   }
+  if (name == "move" && section != nullptr && section->title == "warmup") {
+    return {"a file cannot move keys, because it cannot know how many proxies read it",
+            "remove the key, and change the servers with `kvferry pool resize`"};
+  }
   if (const std::string_view near = suggest(name, names); !near.empty()) {
     return {fmt::format("did you mean '{}'?", near)};
   }

@@ -126,12 +126,6 @@ constexpr Key<RouteDraft> kWarmUpKeys[] = {
       .default_text = "true",
       .doc = "Whether a write deletes its key from `warm`."},
      kRareField<&RouteSpec::fill, &route::FillOptions::invalidates>},
-    {{.name = "move",
-      .type = ValueType::Bool,
-      .default_text = "false",
-      .doc = "Whether kvferry [moves all keys](proxy.md#adding-or-removing-a-server) from `warm` "
-             "to `cold` in the background. Both must be pools of servers."},
-     kRareField<&RouteSpec::fill, &route::FillOptions::moves>},
     kStats,
     kStatsName,
 };

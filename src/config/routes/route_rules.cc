@@ -139,13 +139,6 @@ class RouteRules {
               "leads through two bridges, which cannot report the TTL of an item",
               "name the memcached pool without bridges");
     }
-    const auto is_pool = [](const route::RouteSpec& child) {
-      return child.kind == route::RouteKind::Pool;
-    };
-    require(!spec_.fill.moves || std::ranges::all_of(spec_.children, is_pool), "move",
-            "needs the names of pools in 'cold' and 'warm', and not routes");
-    require(!spec_.fill.moves || spec_.fill.invalidates, "move",
-            "deletes the keys from 'warm', which contradicts 'invalidate: false'");
   }
 
  private:

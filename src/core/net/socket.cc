@@ -12,6 +12,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "core/net/connect_tally.h"
 #include "core/net/listener_registry.h"
 #include "core/net/loop.h"
 
@@ -209,6 +210,7 @@ base::Result<ConnectAttempt> start_connect(const Address& address, const Connect
       set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, static_cast<int>(options.confirm_max.count()));
     }
   }
+  ConnectTally::add(address);
   if (::connect(fd, address.get(), address.size()) != 0) {
     // An interrupted connect() continues in the background.
     attempt.error = errno == EINTR ? EINPROGRESS : errno;

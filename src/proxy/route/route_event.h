@@ -7,14 +7,12 @@
 namespace kvferry::route {
 
 enum class RouteEvent : std::uint8_t {
-  Repeat,    // A failover tried another child.
-  Refused,   // A rate limit refused a request.
-  Hit,       // A near cache answered a read.
-  Miss,      // A near cache forwarded a read.
-  Joined,    // A read shared the reply of a concurrent one.
-  Moved,     // A warm-up moved a key in the background.
-  MoveDone,  // It has moved all keys. The count is 0 or 1.
+  Repeat,   // A failover tried another child.
+  Refused,  // A rate limit refused a request.
+  Hit,      // A near cache answered a read.
+  Miss,     // A near cache forwarded a read.
+  Joined,   // A read shared the reply of a concurrent one.
 };
-inline constexpr std::size_t kRouteEvents = 7;
+inline constexpr std::size_t kRouteEvents = 5;
 
 }  // namespace kvferry::route

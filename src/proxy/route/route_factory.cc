@@ -26,6 +26,7 @@
 #include "proxy/route/replicas/replicating_routes.h"
 #include "proxy/route/selecting_routes.h"
 #include "proxy/route/tiers/redis_ttl_route.h"
+#include "proxy/route/tiers/resize_route.h"
 #include "proxy/route/tiers/tier_route.h"
 #include "proxy/route/tracking/redis_near_route.h"
 
@@ -202,6 +203,8 @@ std::unique_ptr<NativeRoute> make_kind(const RouteSpec& spec, const RouteSetup& 
           BridgeOptions{.keeps_flags = spec.keeps_flags, .now = &std::chrono::system_clock::now});
     case RouteKind::Chunks:
       return std::make_unique<ChunksRoute>(setup, spec.chunk_bytes, resources.seed);
+    case RouteKind::Resize:
+      return std::make_unique<ResizeRoute>(setup);
   }
   return nullptr;
 }
@@ -212,7 +215,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, RouteSetup setup,
                                         const RouteResources& resources) {
   // In a script, a bridge passes on the requests that its child understands.
   const bool is_bypassed = spec.kind == RouteKind::Bridge && setup.children.front().serves_redis();
-  setup.row = is_bypassed ? &passing_row() : &row_of(spec);
+  setup.row = is_bypassed || spec.kind == RouteKind::Resize ? &passing_row() : &row_of(spec);
   return make_kind(spec, setup, resources);
 }
 

@@ -21,10 +21,6 @@ std::string counter_name(const RouteSpec& spec, RouteEvent event) {
       return is_cache ? spec.counter + "_misses" : std::string();
     case RouteEvent::Joined:
       return spec.kind == RouteKind::Coalesce ? spec.counter + "_joined" : std::string();
-    case RouteEvent::Moved:
-      return spec.fill.moves ? spec.counter + "_moved" : std::string();
-    case RouteEvent::MoveDone:
-      return spec.fill.moves ? spec.counter + "_move_done" : std::string();
   }
   return {};
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@
 #include "proxy/route/token_bucket.h"
 
 namespace kvferry::route {
+
+class MoveControl;
 
 enum class RouteKind : std::uint8_t {
   Pool,  // A leaf: the pool that `pool_name` names.
@@ -47,6 +50,7 @@ enum class RouteKind : std::uint8_t {
   Hash,
   Regions,
   Chunks,
+  Resize,  // Only `kvferry pool resize` builds it. See ResizeRoute.
 };
 
 /// The requests that share one random order of a failover's children.
@@ -78,7 +82,9 @@ struct FillOptions {
   bool invalidates = true;                  // If false, writes reach only the first child.
   std::optional<std::uint32_t> miss_ttl{};  // If set, the first child also caches misses.
   std::uint32_t miss_refresh = 0;           // One in so many cached misses is checked again.
-  bool moves = false;                       // WarmUp: a KeyMover moves the keys that are left.
+  // Only `kvferry pool resize` sets these, in a WarmUp of two pools. They have no key in a file.
+  bool moves = false;                    // A KeyMover moves the keys that are left.
+  std::shared_ptr<MoveControl> mover{};  // If set, that mover uses this route.
 
   friend bool operator==(const FillOptions&, const FillOptions&) = default;
 };

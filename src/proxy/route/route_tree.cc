@@ -138,7 +138,7 @@ class RouteTree::Builder {
                            .is_imitation = setup_.is_imitation};
     tree_.routes_.push_back(make_route(spec, setup, resources));
     KVF_CHECK(tree_.routes_.back() != nullptr);
-    if (spec.fill.moves && setup_.move_log != nullptr) {
+    if (spec.fill.mover != nullptr && setup_.move_log != nullptr) {
       add_mover(spec, static_cast<TierRoute&>(*tree_.routes_.back()));
     }
     return child_of(*tree_.routes_.back(), spec, setup.children, is_redis);
@@ -156,7 +156,6 @@ class RouteTree::Builder {
   }
 
   void add_mover(const RouteSpec& spec, TierRoute& route) {
-    const Host::Counters counters = counters_of(spec);
     tree_.movers_.push_back(std::make_unique<KeyMover>(
         KeyMover::Setup{.loop = setup_.loop,
                         .calls = setup_.calls,
@@ -164,8 +163,7 @@ class RouteTree::Builder {
                         .route = route,
                         .cold = setup_.pool(spec.children[TierRoute::kFront].pool_name),
                         .warm = setup_.pool(spec.children[TierRoute::kBack].pool_name),
-                        .moved = counters[static_cast<std::size_t>(RouteEvent::Moved)],
-                        .is_done = counters[static_cast<std::size_t>(RouteEvent::MoveDone)]}));
+                        .control = spec.fill.mover}));
   }
 
   Host::Counters counters_of(const RouteSpec& spec) const {

@@ -50,8 +50,21 @@ void ClientSocket::FreeSession::operator()(ssl_st* session) const noexcept {
 base::Result<void> ClientSocket::open(const std::string& host, std::uint16_t port,
                                       const SocketOptions& options) {
   timeout_ = options.timeout;
-  if (auto connected = connect(host, port); !connected || options.tls == nullptr) {
-    return connected;
+  const auto connected = connect(host, port);
+  return connected ? secure(options, host) : connected;
+}
+
+base::Result<void> ClientSocket::open(const net::Address& address, const SocketOptions& options) {
+  timeout_ = options.timeout;
+  if (const int error = connect_to(address); error != 0) {
+    return socket_error(error);
+  }
+  return secure(options, {});
+}
+
+base::Result<void> ClientSocket::secure(const SocketOptions& options, const std::string& host) {
+  if (options.tls == nullptr) {
+    return {};
   }
   const auto shaken = shake_hands(*options.tls, options.tls_name.empty() ? host : options.tls_name);
   if (!shaken) {
@@ -68,27 +81,31 @@ base::Result<void> ClientSocket::connect(const std::string& host, std::uint16_t 
       error != 0) {
     return base::Error(base::ErrorCode::NotFound, gai_strerror(error));
   }
-  const timeval timeout{.tv_sec = timeout_.count(), .tv_usec = 0};
-  const int on = 1;
   int error = 0;
   for (const addrinfo* one = found; one != nullptr && !fd_.is_set(); one = one->ai_next) {
-    base::Fd fd(socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const bool is_prepared =
-        fd.is_set() &&
-        setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) == 0 &&
-        setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0;
-    if (is_prepared && ::connect(fd.get(), one->ai_addr, one->ai_addrlen) == 0 &&
-        fcntl(fd.get(), F_SETFL, O_NONBLOCK) == 0) {
-      fd_ = std::move(fd);
-    } else {
-      error = errno;
-    }
+    error = connect_to(net::Address(one->ai_addr, one->ai_addrlen));
   }
   freeaddrinfo(found);
   if (!fd_.is_set()) {
     return socket_error(error);
   }
   return {};
+}
+
+int ClientSocket::connect_to(const net::Address& address) {
+  const timeval timeout{.tv_sec = timeout_.count(), .tv_usec = 0};
+  const int on = 1;
+  base::Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const bool is_prepared =
+      fd.is_set() &&
+      setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) == 0 &&
+      (address.is_unix() || setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0);
+  if (!is_prepared || ::connect(fd.get(), address.get(), address.size()) != 0 ||
+      fcntl(fd.get(), F_SETFL, O_NONBLOCK) != 0) {
+    return errno;
+  }
+  fd_ = std::move(fd);
+  return 0;
 }
 
 base::Result<void> ClientSocket::shake_hands(const net::TlsContext& context,

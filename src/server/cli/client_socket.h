@@ -1,4 +1,4 @@
-// ClientSocket: a TCP connection with or without TLS, for commands that have no event loop.
+// ClientSocket: a connection with or without TLS, for commands that have no event loop.
 //
 // Only open() and wait() block. A process that uses TLS must ignore SIGPIPE.
 //
@@ -15,6 +15,7 @@
 #include "core/base/clock.h"
 #include "core/base/fd.h"
 #include "core/base/result.h"
+#include "core/net/address.h"
 #include "core/net/tls_context.h"
 
 namespace kvferry::cli {
@@ -30,6 +31,9 @@ class ClientSocket {
   /// Connects, and completes the TLS handshake.
   base::Result<void> open(const std::string& host, std::uint16_t port,
                           const SocketOptions& options);
+  /// Does the same for an address, which may be a Unix socket. With TLS, `options` needs a name.
+  base::Result<void> open(const net::Address& address, const SocketOptions& options);
+  int fd() const noexcept { return fd_.get(); }
 
   /// These return the number of bytes, which is 0 if the socket is not ready.
   base::Result<std::size_t> write(std::string_view bytes);
@@ -44,6 +48,9 @@ class ClientSocket {
   };
 
   base::Result<void> connect(const std::string& host, std::uint16_t port);
+  /// Returns 0, or the error number.
+  int connect_to(const net::Address& address);
+  base::Result<void> secure(const SocketOptions& options, const std::string& host);
   base::Result<void> shake_hands(const net::TlsContext& context, const std::string& name);
   /// Converts what an OpenSSL call has returned into a number of bytes.
   base::Result<std::size_t> tls_outcome(int returned);

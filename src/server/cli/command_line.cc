@@ -36,6 +36,7 @@ constexpr const char* kUsage =
     "  explain -c FILE KEY...         show where a key goes, and why\n"
     "  mcrouter [options]             serve with mcrouter's command line and JSON\n"
     "  memcached [options]            serve with memcached's command line\n"
+    "  pool resize OLD NEW            give a pool other servers, and move its keys\n"
     "  reload PID                     reload a running process, and wait for the outcome\n"
     "  ring init HOST:RACK:DC...      write the files of a new ring\n"
     "  ring FILE...                   show the ring that the files of its nodes describe\n"

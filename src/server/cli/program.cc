@@ -22,6 +22,7 @@
 #include "server/cli/memcached/memcached_mode.h"
 #include "server/cli/program_name.h"
 #include "server/cli/reload_command.h"
+#include "server/cli/resize/resize_command.h"
 #include "server/cli/ring/ring_command.h"
 #include "server/cli/serve.h"
 #include "server/cli/upgrade_command.h"
@@ -48,6 +49,9 @@ std::optional<int> run_word(std::string_view word, const std::vector<std::string
   }
   if (word == "memcached") {
     return run_memcached(arguments);
+  }
+  if (word == "pool") {
+    return run_pool(arguments);
   }
   if (word == "reload") {
     return run_reload(arguments);

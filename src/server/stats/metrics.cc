@@ -498,8 +498,7 @@ constexpr auto kRouteMetrics = metric_table<MetricSources>(
     {{[](const MetricSources& s) { return parts_of(s.registry.route_counts()); }, admin::kEachPart,
       "kvferry_route_events_total",
       "Failover retries and rate-limited requests, by the route's `stats_name`. Near caches append "
-      "`_hits` and `_misses` to that name, coalescing appends `_joined`, and a warm-up with `move` "
-      "appends `_moved` and `_move_done`",
+      "`_hits` and `_misses` to that name, and coalescing appends `_joined`",
       "name"}});
 
 constexpr auto kNearCacheMetrics = metric_table<MetricSources>(

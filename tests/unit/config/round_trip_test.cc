@@ -280,11 +280,6 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
       sites.push_back({"kvferry: {routes: [{listen: h:1, protocol: redis, default: {nearcache: ",
                        {{"child", "r"}, {"ttl", "5s"}},
                        "}}]}\nr: {protocol: redis, servers: [h:2]}"});
-    } else if (kind.kind == route::RouteKind::WarmUp) {
-      // Only pools of servers allow `move`.
-      sites.push_back({"kvferry: {routes: [{listen: h:1, default: {warmup: ",
-                       {{"cold", "a"}, {"warm", "b"}},
-                       "}}]}\na: {servers: [h:2:1]}\nb: {servers: [h:3:1]}"});
     }
     check_table(kind.keys, sites);
   }

@@ -1,6 +1,7 @@
 #include "proxy/route/tiers/key_lister.h"
 
 #include <array>
+#include <utility>
 
 #include "core/base/check.h"
 #include "core/base/text.h"
@@ -24,12 +25,12 @@ constexpr std::string_view kDumpedKeyPrefix = "key=";
 }  // namespace
 
 KeyLister::KeyLister(const Setup& setup)
-    : setup_(setup),
-      cancel_task_(net::Task::Callback::to<&KeyLister::cancel>(this)),
-      is_redis_(snapshot_of(setup.pool)->options.protocol == backend::Protocol::Redis) {}
+    : setup_(setup), cancel_task_(net::Task::Callback::to<&KeyLister::cancel>(this)) {}
 
-void KeyLister::rewind() {
+void KeyLister::rewind(std::vector<ListedServer> servers, std::uint32_t first_database) {
   KVF_CHECK(is_idle());
+  servers_ = std::move(servers);
+  first_database_ = first_database;
   server_ = 0;
   databases_.clear();
   batch_ = {};
@@ -37,29 +38,31 @@ void KeyLister::rewind() {
 
 bool KeyLister::list_next() {
   KVF_CHECK(is_idle());
-  if (server_ >= snapshot_of(setup_.pool)->shard_count()) {
+  if (server_ >= servers_.size()) {
     return false;
   }
-  batch_ = {.server = server_, .database = databases_.empty() ? 0 : databases_.back()};
+  batch_ = {.server = servers_[server_], .database = databases_.empty() ? 0 : databases_.back()};
   batch_bytes_ = 0;
   reply_.clear();
   call_ = &setup_.calls.acquire_child(call::Origin{.started = setup_.loop.now()}, *this);
-  if (is_redis_) {
+  if (setup_.is_redis) {
     ask_redis();
   } else {
-    static_cast<pool::Pool&>(setup_.pool).dump_server(server_++, *call_);
+    ++server_;
+    static_cast<pool::Pool*>(batch_.server.pool)->dump_server(batch_.server.index, *call_);
   }
   return true;
 }
 
 void KeyLister::cancel() {
-  if (!is_idle() && !is_redis_) {
+  if (!is_idle() && !setup_.is_redis) {
     call_->source->discard(*call_);
   }
 }
 
 void KeyLister::ask_redis() {
-  pool::RedisBackend& server = *static_cast<pool::RedisPool&>(setup_.pool).backends()[server_];
+  pool::RedisBackend& server =
+      *static_cast<pool::RedisPool*>(batch_.server.pool)->backends()[batch_.server.index];
   std::string request;
   if (databases_.empty()) {
     resp::append_request(std::array<std::string_view, 2>{"INFO", "keyspace"}, request);
@@ -73,7 +76,7 @@ void KeyLister::ask_redis() {
 }
 
 call::Flow KeyLister::on_reply(call::Call& call, const call::ReplyPart& part) {
-  if (is_redis_) {
+  if (setup_.is_redis) {
     reply_.append(part.bytes);
   } else if (!part.is_last) {
     take_dumped(part.bytes);
@@ -88,12 +91,12 @@ call::Flow KeyLister::on_reply(call::Call& call, const call::ReplyPart& part) {
   cancel_task_.cancel();
   if (part.failure || memcache::is_error(part.code)) {
     batch_.error = part.bytes.empty() ? "the connection was lost" : base::trim(part.bytes, "\r\n");
-  } else if (is_redis_ && databases_.empty()) {
+  } else if (setup_.is_redis && databases_.empty()) {
     take_databases();
-  } else if (is_redis_) {
+  } else if (setup_.is_redis) {
     take_scanned();
   }
-  if (is_redis_ && (databases_.empty() || !batch_.error.empty())) {
+  if (setup_.is_redis && (databases_.empty() || !batch_.error.empty())) {
     databases_.clear();
     ++server_;
   }
@@ -104,11 +107,12 @@ call::Flow KeyLister::on_reply(call::Call& call, const call::ReplyPart& part) {
 }
 
 void KeyLister::take_databases() {
-  const backend::RedisOptions& options = snapshot_of(setup_.pool)->options.redis;
+  const backend::RedisOptions& options = snapshot_of(*batch_.server.pool)->options.redis;
   pool::KeyspaceSums sums;
   pool::add_keyspace(reply_, sums);
   for (const auto& [database, sum] : sums) {
-    if (database >= options.db_base && database - options.db_base < options.databases) {
+    if (database >= options.db_base + first_database_ &&
+        database - options.db_base < options.databases) {
       databases_.push_back(database - options.db_base);
     }
   }

@@ -1,10 +1,10 @@
-// KeyLister lists the keys of a pool's servers, one server after another and in batches.
+// KeyLister lists the keys of some servers, one server after another and in batches.
 //
 // A Redis server gets INFO keyspace, and then SCAN for each database that has keys. A memcached
 // server gets `lru_crawler metadump hash`. Both return every key that exists from their start to
 // their end. A paused dump would block the server, so a batch is a whole dump, or else is cut off.
 //
-// Lifetime: The pool, the loop and the calls must outlive it. It may be destroyed only when idle.
+// Lifetime: The pools, the loop and the calls must outlive it. It may be destroyed only when idle.
 // Threads:  It is used on one worker.
 #pragma once
 
@@ -24,8 +24,13 @@ namespace kvferry::route {
 /// A dump is cut off when the keys that it has kept need this much memory.
 inline constexpr std::size_t kListedBytesMax = std::size_t{64} << 20;
 
+struct ListedServer {
+  call::Target* pool = nullptr;  // A pool of servers.
+  std::uint32_t index = 0;
+};
+
 struct KeyBatch {
-  std::uint32_t server = 0;
+  ListedServer server{};
   std::uint32_t database = 0;  // The clients' number for it.
   std::vector<std::string> keys{};
   std::string error{};  // If it is not empty, the server may have further keys.
@@ -37,7 +42,7 @@ class KeyLister final : private call::ReplySink {
   struct Setup {
     net::Loop& loop;
     call::CallPool& calls;
-    call::Target& pool;  // A pool of servers.
+    bool is_redis = false;
     /// Selects the keys that batch() keeps. The server and the database of batch() are set.
     base::Delegate<bool(std::string_view key)> is_wanted;
     net::Task& on_listed;  // It is deferred when the lister has become idle.
@@ -46,8 +51,9 @@ class KeyLister final : private call::ReplySink {
   explicit KeyLister(const Setup& setup);
   virtual ~KeyLister() = default;
 
-  /// Goes back to the first server. This and list_next() require is_idle().
-  void rewind();
+  /// Begins with the first of `servers`, and leaves out the databases below `first_database`. This
+  /// and list_next() require is_idle().
+  void rewind(std::vector<ListedServer> servers, std::uint32_t first_database);
   /// Starts to replace batch(), which may stay empty. Returns false after the last server.
   bool list_next();
   /// Ends a dump early. The reply of a Redis server is still awaited.
@@ -66,13 +72,14 @@ class KeyLister final : private call::ReplySink {
   Setup setup_;
   KeyBatch batch_;
   std::size_t batch_bytes_ = 0;
-  std::uint32_t server_ = 0;
+  std::vector<ListedServer> servers_;
+  std::size_t server_ = 0;  // An index in `servers_`.
+  std::uint32_t first_database_ = 0;
   std::vector<std::uint32_t> databases_;  // Those of `server_` that are not scanned to their end.
   std::string cursor_;                    // In the last of them.
   call::Call* call_ = nullptr;
   std::string reply_;
   net::Task cancel_task_;
-  bool is_redis_ = false;
 };
 
 }  // namespace kvferry::route

@@ -3,14 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
+#include <set>
 #include <span>
 #include <utility>
 
 #include "core/base/check.h"
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/resp/request_writer.h"
 #include "core/request/key_effect.h"
 #include "proxy/pool/memcache/pool.h"
+#include "proxy/pool/redis/redis_pool.h"
 #include "proxy/route/tiers/tier_run.h"
 
 namespace kvferry::route {
@@ -34,92 +37,128 @@ std::string key_in_base64(std::string_view key) {
   return std::string(memcache::encode_base64_key(key, buffer));
 }
 
+/// The pool may have lost the server since the round began.
+std::string listed_label(const ListedServer& server) {
+  const auto& servers = snapshot_of(*server.pool)->options.servers;
+  return server.index < servers.size() ? servers[server.index].label : "a former server";
+}
+
 }  // namespace
+
+bool KeyMover::Side::is_current() const {
+  return placement == snapshot_of(pool)->placement;
+}
+
+void KeyMover::Side::assign(const ServerIdentities& identities) {
+  const pool::PoolSnapshot& snapshot = *snapshot_of(pool);
+  placement = snapshot.placement;
+  servers.clear();
+  for (const net::Address& address : std::span(snapshot.addresses).first(snapshot.shard_count())) {
+    const auto found = identities.find(address.to_string());
+    servers.push_back(found == identities.end() ? std::string() : found->second);
+  }
+}
+
+const std::string& KeyMover::Side::server_of(std::string_view name) const {
+  std::uint64_t unused_random_state = 0;
+  const std::uint32_t index = placement->select(name, unused_random_state);
+  KVF_CHECK(index < servers.size());  // The pools of a resize eject no server.
+  return servers[index];
+}
 
 KeyMover::KeyMover(const Setup& setup)
     : setup_(setup),
       is_redis_(snapshot_of(setup.warm)->options.protocol == backend::Protocol::Redis),
-      cold_name_(snapshot_of(setup.cold)->options.name),
-      warm_name_(snapshot_of(setup.warm)->options.name),
       step_task_(net::Task::Callback::to<&KeyMover::step>(this)),
       timer_(net::Timer::Callback::to<&KeyMover::on_timer>(this)),
-      lister_({.loop = setup.loop,
-               .calls = setup.calls,
-               .pool = setup.warm,
-               .is_wanted =
-                   base::Delegate<bool(std::string_view)>::to<&KeyMover::may_have_to_move>(this),
-               .on_listed = step_task_}) {
-  set_state(State::Waiting);
-  setup_.log.write(base::LogLevel::Notice, "route", "moving keys",
-                   {{"from", warm_name_}, {"to", cold_name_}});
+      lister_(
+          {.loop = setup.loop,
+           .calls = setup.calls,
+           .is_redis = is_redis_,
+           .is_wanted = base::Delegate<bool(std::string_view)>::to<&KeyMover::may_have_work>(this),
+           .on_listed = step_task_}),
+      cold_{.pool = setup.cold},
+      warm_{.pool = setup.warm} {
+  wait();
 }
 
 void KeyMover::stop() {
-  if (state_ == State::Waiting || state_ == State::Moving) {
-    setup_.log.write(base::LogLevel::Warning, "route",
-                     "the move has stopped before all keys were moved; keep its route in the "
-                     "configuration until it is complete",
-                     {{"from", warm_name_}, {"to", cold_name_}});
-  }
-  state_ = State::Stopped;  // The counter may belong to a successor, so it is left alone.
+  state_ = State::Stopped;
   timer_.cancel();
   lister_.cancel();
 }
 
-void KeyMover::set_state(State state) {
-  state_ = state;
-  if (setup_.is_done != nullptr) {
-    setup_.is_done->set(state == State::Done ? 1 : 0);
-  }
-  if (state != State::Moving) {
-    setup_.loop.timers().arm(timer_, setup_.loop.now() + pause_);
-  }
+void KeyMover::wait() {
+  state_ = State::Waiting;
+  lister_.rewind({}, 0);  // This frees the last batch.
+  setup_.loop.timers().arm(timer_, setup_.loop.now() + kMoveOrderInterval);
 }
 
 void KeyMover::on_timer() {
-  // An ejection or a reload gives keys other servers, so an earlier proof no longer holds.
-  const bool has_same_placements = cold_placement_ == snapshot_of(setup_.cold)->placement &&
-                                   warm_placement_ == snapshot_of(setup_.warm)->placement;
-  if (state_ == State::Done && has_same_placements) {
-    set_state(State::Done);
-    return;
+  if (!setup_.control->is_present(order_.number)) {
+    order_ = setup_.control->order();
+    report_ = {.counts = report_.counts, .removed = report_.removed, .moved = report_.moved};
+    pause_ = {};
+    next_round_at_ = {};
   }
-  cold_placement_ = snapshot_of(setup_.cold)->placement;
-  warm_placement_ = snapshot_of(setup_.warm)->placement;
+  report_.is_done = report_.is_done && cold_.is_current() && warm_.is_current();
+  if (task() == MoveTask::None || report_.is_done || setup_.loop.now() < next_round_at_) {
+    wait();
+  } else {
+    begin_round();
+  }
+}
+
+void KeyMover::begin_round() {
+  cold_.assign(order_.order.identities);
+  warm_.assign(order_.order.identities);
+  counts_ = {};
   found_ = 0;
   is_cut_ = false;
   error_.clear();
-  lister_.rewind();
-  set_state(State::Moving);
+  setup_.route.set_keeps_two_values(order_.order.keeps_two_values);
+  lister_.rewind(servers_to_list(), order_.order.first_database);
+  state_ = State::Working;
   step();
 }
 
+/// Only the warm pool's servers have keys to move, but any server can have leftovers.
+std::vector<ListedServer> KeyMover::servers_to_list() const {
+  std::vector<ListedServer> servers;
+  std::set<std::string_view> known;
+  const auto add = [&](const Side& side) {
+    for (std::uint32_t i = 0; i < side.servers.size(); ++i) {
+      if (known.insert(side.servers[i]).second) {
+        servers.push_back({.pool = &side.pool, .index = i});
+      }
+    }
+  };
+  add(warm_);
+  if (task() != MoveTask::Move) {
+    add(cold_);
+  }
+  return servers;
+}
+
 std::string_view KeyMover::obstacle() const {
-  for (const auto& [target, placement] :
-       {std::pair(&setup_.cold, &cold_placement_), std::pair(&setup_.warm, &warm_placement_)}) {
-    const pool::PoolSnapshot& pool = *snapshot_of(*target);
-    if (pool.placement != *placement) {
+  for (const Side* const side : {&cold_, &warm_}) {
+    if (!side->is_current() || std::ranges::any_of(side->servers, &std::string::empty)) {
       return "the servers of a pool have changed";
     }
-    if (pool.shard_count() == 0) {
+    if (side->servers.empty()) {
       return "the servers of a pool are not known yet";
-    }
-    // The keys of an ejected server have other owners for a while. A server that returns by itself
-    // keeps its keys, and stays down until a request succeeds, so the mover must go on trying it.
-    const bool keeps_keys = backend::returns_by_itself(pool.options);
-    const auto is_out = [keeps_keys](const auto& health) {
-      return keeps_keys ? health->order() != backend::BackendHealth::Order::None
-                        : health->is_down();
-    };
-    if (std::ranges::any_of(std::span(pool.health).first(pool.shard_count()), is_out)) {
-      return "a server is down";
     }
   }
   return {};
 }
 
 void KeyMover::step() {
-  if (state_ != State::Moving || !is_idle()) {
+  if (state_ != State::Working || !is_idle()) {
+    return;
+  }
+  setup_.control->tell(order_.number, report_);
+  if (!setup_.control->is_present(order_.number)) {
+    wait();
     return;
   }
   if (const std::string_view reason = obstacle(); !reason.empty()) {
@@ -129,8 +168,7 @@ void KeyMover::step() {
   }
   KeyBatch& batch = lister_.batch();
   if (!batch.error.empty()) {
-    fail(fmt::format("cannot list the keys of {}: {}",
-                     snapshot_of(setup_.warm)->options.servers[batch.server].label, batch.error));
+    fail(fmt::format("cannot list the keys of {}: {}", listed_label(batch.server), batch.error));
   }
   is_cut_ = is_cut_ || batch.is_cut;
   if (batch.keys.empty()) {
@@ -147,21 +185,20 @@ void KeyMover::step() {
 }
 
 void KeyMover::end_round() {
-  lister_.rewind();  // This frees the last batch.
   if (is_cut_ && found_ == 0) {
     fail("a server has too many keys with bytes outside printable ASCII to list them all");
   }
-  const std::string moved = std::to_string(moved_);
-  pause_ = error_.empty() ? kMovePauseMin : std::min(2 * pause_, kMovePauseMax);
-  if (!error_.empty()) {
-    setup_.log.write(
-        base::LogLevel::Warning, "route", "cannot move all keys; trying again",
-        {{"from", warm_name_}, {"to", cold_name_}, {"moved", moved}, {"error", error_}});
-  } else if (found_ == 0) {
-    setup_.log.write(base::LogLevel::Notice, "route", "all keys are moved",
-                     {{"from", warm_name_}, {"to", cold_name_}, {"moved", moved}});
+  const bool has_failed = !error_.empty();
+  pause_ = has_failed ? std::clamp(2 * pause_, kMovePauseMin, kMovePauseMax) : base::Millis(0);
+  next_round_at_ = setup_.loop.now() + pause_;
+  report_.is_done = !has_failed && found_ == 0;
+  report_.failed_rounds = has_failed ? report_.failed_rounds + 1 : 0;
+  report_.error = error_;
+  if (task() == MoveTask::Count) {
+    report_.counts = counts_;
   }
-  set_state(error_.empty() && found_ == 0 ? State::Done : State::Waiting);
+  setup_.control->tell(order_.number, report_);
+  wait();
 }
 
 void KeyMover::fail(std::string_view reason) {
@@ -171,45 +208,86 @@ void KeyMover::fail(std::string_view reason) {
 }
 
 void KeyMover::fail_key(std::string_view key, std::string_view error) {
-  fail(fmt::format("cannot move a key: {}", error));
+  const KeyBatch& batch = lister_.batch();
+  fail(fmt::format("cannot {} a key of {}: {}", task() == MoveTask::Move ? "move" : "remove",
+                   listed_label(batch.server), error));
   if (error.ends_with(kTwoValuesError)) {
-    const KeyBatch& batch = lister_.batch();
-    setup_.log.write(
-        base::LogLevel::Warning, "route", "a key has two values",
-        {{"key", base::ClientData{key}},
-         {"database", std::to_string(batch.database)},
-         {"old_server", snapshot_of(setup_.warm)->options.servers[batch.server].label}});
+    setup_.log.write(base::LogLevel::Warning, "route", "a key has two values",
+                     {{"key", base::ClientData{key}},
+                      {"database", std::to_string(batch.database)},
+                      {"old_server", listed_label(batch.server)}});
   }
 }
 
-bool KeyMover::may_have_to_move(std::string_view key) {
-  if (state_ != State::Moving || key.starts_with(kAliasMarkerPrefix)) {
+const std::string& KeyMover::listed_server() {
+  const ListedServer& server = lister_.batch().server;
+  return (server.pool == &warm_.pool ? warm_ : cold_).servers[server.index];
+}
+
+bool KeyMover::may_have_work(std::string_view key) {
+  if (state_ != State::Working || key.starts_with(kAliasMarkerPrefix)) {
+    return false;
+  }
+  if (task() == MoveTask::Count) {
+    count(key);
     return false;
   }
   const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
-  return (spelling != KeySpelling::Base64 && has_to_move(key, false)) ||
-         (spelling != KeySpelling::Plain && has_to_move(key_in_base64(key), true));
+  return (spelling != KeySpelling::Base64 && has_work(key, false)) ||
+         (spelling != KeySpelling::Plain && has_work(key_in_base64(key), true));
 }
 
-/// Returns false for a key on a server that the warm pool does not select for it. Such a key has
-/// already been moved there, or does not belong to this pool.
-bool KeyMover::has_to_move(std::string_view name, bool is_base64) {
-  const KeyBatch& batch = lister_.batch();
-  std::uint64_t unused_random_state = 0;
-  return (is_redis_ || !name.empty()) &&
-         warm_placement_->select(name, unused_random_state) == batch.server &&
-         setup_.route.overlap({.name = name, .is_base64 = is_base64, .database = batch.database}) !=
+/// While keys move, one that is not on its warm server has already been moved. Before that, it is a
+/// leftover.
+bool KeyMover::has_work(std::string_view name, bool is_base64) {
+  if (!is_redis_ && name.empty()) {
+    return false;
+  }
+  const bool is_placed = warm_.server_of(name) == listed_server();
+  if (task() == MoveTask::RemoveLeftovers) {
+    return !is_placed;
+  }
+  return is_placed && cold_.server_of(name) != listed_server() &&
+         setup_.route.overlap(
+             {.name = name, .is_base64 = is_base64, .database = lister_.batch().database}) !=
              Overlap::Whole;
+}
+
+/// It guesses the spelling of a memcached key, because asking would take a request for each.
+void KeyMover::count(std::string_view key) {
+  const std::string& here = listed_server();
+  const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
+  std::string name(key);
+  if (!is_redis_ && (spelling == KeySpelling::Base64 || warm_.server_of(key) != here)) {
+    std::string encoded = key_in_base64(key);
+    const bool is_placed = warm_.server_of(encoded) == here;
+    if (is_placed && spelling == KeySpelling::Plain) {
+      return;  // It may as well be a leftover.
+    }
+    if (is_placed || spelling == KeySpelling::Base64) {
+      name = std::move(encoded);
+    }
+  }
+  const bool is_at_cold = cold_.server_of(name) == here;
+  if (warm_.server_of(name) == here) {
+    ++counts_.placed;
+    counts_.to_move += is_at_cold ? 0 : 1;
+  } else {
+    counts_.arrived += is_at_cold ? 1 : 0;
+    counts_.on_added += lister_.batch().server.pool == &warm_.pool ? 0 : 1;
+  }
 }
 
 void KeyMover::examine(const std::string& key) {
   const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
+  // A client can send any key in base64, and no key may be deleted on a guess.
+  const bool is_plain = spelling == KeySpelling::Plain && (is_redis_ || task() == MoveTask::Move);
   if (spelling == KeySpelling::Base64) {
-    move(key_in_base64(key), true);
-  } else if (spelling == KeySpelling::Plain || key_in_base64(key).empty()) {
-    move(key, false);
-  } else {
+    work_on(key_in_base64(key), true);
+  } else if (!is_plain && !key_in_base64(key).empty()) {
     ask_for_spelling(key);
+  } else {
+    work_on(key, false);
   }
 }
 
@@ -218,21 +296,54 @@ void KeyMover::ask_for_spelling(const std::string& key) {
   call::Call& call = make_call(key, [this, key](const call::WholeReply& reply) {
     const bool is_base64 = reply.bytes.ends_with(" b\r\n");
     const std::string name = is_base64 ? key_in_base64(key) : key;
-    if (reply.code == memcache::ReplyCode::MetaHd && has_to_move(name, is_base64)) {
-      move(name, is_base64);
+    if (reply.code == memcache::ReplyCode::MetaHd && obstacle().empty() &&
+        has_work(name, is_base64)) {
+      work_on(name, is_base64);
     }
   });
-  call.command = memcache::Command::Mg;
-  call.reply_kind = memcache::reply_kind_of(call.command);
-  static_cast<pool::Pool&>(setup_.warm)
-      .backends()[lister_.batch().server]
-      ->forward(call, fmt::format("mg {} b k u\r\n", key_in_base64(key)));
+  send_to_listed(call, memcache::Command::Mg, fmt::format("mg {} b k u\r\n", key_in_base64(key)));
+}
+
+void KeyMover::work_on(std::string_view name, bool is_base64) {
+  ++found_;
+  if (task() == MoveTask::Move) {
+    move(name, is_base64);
+  } else {
+    remove(name, is_base64);
+  }
+}
+
+/// The clients are served by the warm pool meanwhile, so no request can reach a leftover.
+void KeyMover::remove(std::string_view name, bool is_base64) {
+  KVF_CHECK(task() == MoveTask::RemoveLeftovers && warm_.server_of(name) != listed_server());
+  call::Call& call = make_call(name, [this](const call::WholeReply& reply) {
+    report_.removed += reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n" ? 1 : 0;
+  });
+  if (!is_redis_) {
+    send_to_listed(call, memcache::Command::Md,
+                   fmt::format("md {}{}\r\n", name, is_base64 ? " b" : ""));
+    return;
+  }
+  const KeyBatch& batch = lister_.batch();
+  std::string request;
+  resp::append_request(std::array<std::string_view, 2>{"DEL", name}, request);
+  call.redis_command = redis::Id::Del;
+  static_cast<pool::RedisPool*>(batch.server.pool)
+      ->backends()[batch.server.index]
+      ->lane(resp::Version::Two, batch.database)
+      .forward(call, request);
+}
+
+void KeyMover::send_to_listed(call::Call& call, memcache::Command command, std::string_view line) {
+  const ListedServer& server = lister_.batch().server;
+  call.command = command;
+  call.reply_kind = memcache::reply_kind_of(command);
+  static_cast<pool::Pool*>(server.pool)->backends()[server.index]->forward(call, line);
 }
 
 /// Sends a request that only asks whether the key exists. TierRun recognizes the mover's client id,
 /// and moves the key.
 void KeyMover::move(std::string_view name, bool is_base64) {
-  ++found_;
   request::RouteRequest request;
   if (is_redis_) {
     request.begin_command().assign(std::array<std::string_view, 2>{"EXISTS", name},
@@ -242,12 +353,7 @@ void KeyMover::move(std::string_view name, bool is_base64) {
     return;
   }
   call::Call& call = make_call(name, [this](const call::WholeReply& reply) {
-    if (reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n") {
-      ++moved_;
-      if (setup_.moved != nullptr) {
-        setup_.moved->add(1);
-      }
-    }
+    report_.moved += reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n" ? 1 : 0;
   });
   if (is_redis_) {
     call.redis_command = redis::Id::Exists;
@@ -269,7 +375,7 @@ call::Call& KeyMover::make_call(std::string_view key, OnReply on_reply) {
                               on_reply = std::move(on_reply)](const call::WholeReply& reply) {
                                if (reply.failure || memcache::is_error(reply.code)) {
                                  fail_key(key, base::trim(reply.bytes, "-\r\n"));
-                               } else if (state_ == State::Moving) {
+                               } else if (state_ == State::Working) {
                                  on_reply(reply);
                                }
                                KVF_CHECK(in_flight_ != 0);

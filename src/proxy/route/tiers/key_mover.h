@@ -1,14 +1,14 @@
-// KeyMover finishes a warm-up with `move: true`: it moves the keys that no client uses.
+// KeyMover does the work of `kvferry pool resize` on the keys: it counts them, removes leftovers,
+// and moves those that no client uses. A MoveControl says which of these tasks is due.
 //
-// It works in rounds. A round lists the keys of each server of the warm pool, and finds those that
-// the warm pool places on that server and the cold pool elsewhere. The route copies and deletes
-// each as it does for a write, so its FillGate orders the move with the clients' requests.
+// It works in rounds, each of which lists the keys of the servers. To move a key, the route copies
+// and deletes it as it does for a write, so its FillGate orders the move with the clients'
+// requests.
 //
-//   Waiting --timer--> Moving --a round has found keys, or has failed--> Waiting
-//                        \--a round has found none--> Done --a placement changes--> Waiting
+//   Waiting --an order is not done--> Working --the round ends, or the order changes--> Waiting
 //
-// Only a round without keys and without errors proves that the move is complete. The servers hold
-// all state, so a move that is interrupted simply starts again.
+// Only a round that finds no work and has no error completes an order, and only for as long as the
+// placements stay. The servers hold all state, so a task that is interrupted simply starts again.
 //
 // Lifetime: What Setup refers to must outlive it. It may be destroyed only when idle.
 // Threads:  It is used on one worker, and only one worker has it.
@@ -19,20 +19,23 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "core/base/counter.h"
 #include "core/base/log.h"
 #include "core/call/reply_callbacks.h"
 #include "core/net/timer.h"
 #include "proxy/placement/placement.h"
 #include "proxy/route/tiers/key_lister.h"
+#include "proxy/route/tiers/move_control.h"
 #include "proxy/route/tiers/tier_route.h"
 
 namespace kvferry::route {
 
 /// This many keys are moved at a time, which limits the load on the servers and the memory.
 inline constexpr std::size_t kMovesInFlightMax = 16;
-/// The pause between two rounds. It doubles, up to the maximum, while rounds fail.
+/// An idle mover looks for a new order at this interval.
+inline constexpr base::Millis kMoveOrderInterval{20};
+/// The pause after a failed round. It doubles, up to the maximum, while rounds fail.
 inline constexpr base::Millis kMovePauseMin{250};
 inline constexpr base::Millis kMovePauseMax{30'000};
 
@@ -45,8 +48,7 @@ class KeyMover {
     TierRoute& route;
     call::Target& cold;  // Both are pools of servers.
     call::Target& warm;
-    base::Counter* moved = nullptr;    // The number of keys. Either counter may be null.
-    base::Counter* is_done = nullptr;  // 1 while the move is complete.
+    std::shared_ptr<MoveControl> control;
   };
 
   /// It starts in a later event-loop iteration.
@@ -57,41 +59,60 @@ class KeyMover {
   bool is_idle() const { return in_flight_ == 0 && lister_.is_idle(); }
 
  private:
-  enum class State : std::uint8_t { Waiting, Moving, Done, Stopped };
-  using Placement = std::shared_ptr<const placement::Placement>;
+  enum class State : std::uint8_t { Waiting, Working, Stopped };
+
+  /// A pool as it was when the round began.
+  struct Side {
+    call::Target& pool;
+    std::shared_ptr<const placement::Placement> placement{};
+    std::vector<std::string> servers{};  // The identity of each, which is empty if it is unknown.
+
+    bool is_current() const;
+    void assign(const ServerIdentities& identities);
+    const std::string& server_of(std::string_view name) const;
+  };
 
   void on_timer();
+  void begin_round();
+  std::vector<ListedServer> servers_to_list() const;
   void step();
   void end_round();
-  /// Returns why keys cannot be moved now, or an empty text.
+  void wait();
+  /// Returns why the round cannot go on, or an empty text.
   std::string_view obstacle() const;
   void fail(std::string_view reason);
   void fail_key(std::string_view key, std::string_view error);
-  void set_state(State state);
 
-  bool may_have_to_move(std::string_view key);
-  bool has_to_move(std::string_view name, bool is_base64);
+  MoveTask task() const { return order_.order.task; }
+  const std::string& listed_server();
+  bool may_have_work(std::string_view key);
+  bool has_work(std::string_view name, bool is_base64);
+  void count(std::string_view key);
   void examine(const std::string& key);
   void ask_for_spelling(const std::string& key);
+  void work_on(std::string_view name, bool is_base64);
+  void remove(std::string_view name, bool is_base64);
   void move(std::string_view name, bool is_base64);
+  void send_to_listed(call::Call& call, memcache::Command command, std::string_view line);
   template <typename OnReply>
   call::Call& make_call(std::string_view key, OnReply on_reply);
 
   Setup setup_;
   bool is_redis_;
-  std::string cold_name_;
-  std::string warm_name_;
   net::Task step_task_;
   net::Timer timer_;
   KeyLister lister_;
   State state_ = State::Waiting;
-  base::Millis pause_ = kMovePauseMin;
+  MoveControl::NumberedOrder order_;
+  MoveReport report_;
+  base::Millis pause_{0};
+  base::SteadyTime next_round_at_{};
   std::size_t in_flight_ = 0;
-  std::uint64_t moved_ = 0;
 
   // These describe the current round.
-  Placement cold_placement_;
-  Placement warm_placement_;
+  Side cold_;
+  Side warm_;
+  KeyCounts counts_;
   std::uint64_t found_ = 0;
   bool is_cut_ = false;  // A server's list was incomplete.
   std::string error_;    // The first one.

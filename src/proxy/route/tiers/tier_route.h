@@ -29,6 +29,9 @@ class TierRoute final : public StepRoute {
   Overlap overlap(const SoughtKey& key);
   /// Each request of this client moves its key to the front, as if it were a write.
   call::ClientId mover_client() const { return mover_client_; }
+  /// Whether the mover keeps both values of a key whose children differ, instead of the front's.
+  bool keeps_two_values() const { return keeps_two_values_; }
+  void set_keeps_two_values(bool keeps) { keeps_two_values_ = keeps; }
   /// Counts a cached miss, and returns whether it is to be looked up again.
   bool count_cached_miss() {
     return options_.miss_refresh != 0 && ++cached_misses_ % options_.miss_refresh == 0;
@@ -41,6 +44,7 @@ class TierRoute final : public StepRoute {
   std::uint32_t tier_;
   bool is_redis_;
   bool is_warm_up_;
+  bool keeps_two_values_ = true;
   std::uint64_t cached_misses_ = 0;
   ChildOverlap overlap_;
   call::ClientId mover_client_;

@@ -198,7 +198,7 @@ void TierRun::on_filled() {
   if (is_answered()) {
     return;
   }
-  if (is_move() && is_in_both) {
+  if (is_move() && is_in_both && tiers_.keeps_two_values()) {
     ask_type();
     next_ = &TierRun::read_both_values;
   } else if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {

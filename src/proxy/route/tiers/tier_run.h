@@ -4,7 +4,9 @@
 //   read the front --miss--> probe, fetch and fill --> forward to the owner --> invalidate
 //
 // A key that both children keep on one server is neither copied nor invalidated. If a KeyMover
-// finds a key in both children, it compares them before it invalidates: either may be the live one.
+// finds a key in both children, the front has the live value, unless a client has bypassed the
+// route. In that case (TierRoute::keeps_two_values) the run compares the values before it
+// invalidates.
 //
 // Threads: It is used on one worker.
 #pragma once

@@ -1,8 +1,9 @@
-// Pauses the clients for a reload that starts, changes or ends a move of keys.
+// Pauses the clients for the reloads of a resize: those of `kvferry pool resize` itself, and those
+// by which a proxy begins or ceases to use that command.
 //
 // Workers adopt a plan one after another. Without the pause, one could write a key on its old
-// server after another has moved it, and a client's request could overtake its earlier one in the
-// route.
+// server after another has moved it, and a client's request could overtake its earlier one, which
+// has taken the longer path.
 //
 // Threads: control, which it blocks for about takeover_timeout at most.
 #pragma once
@@ -15,7 +16,7 @@
 
 namespace kvferry::runtime {
 
-/// Returns null if neither configuration moves keys. Otherwise no client starts a request until the
+/// Returns null for any other reload. Otherwise no client starts a request until the
 /// result is destroyed, which must happen after the new plan is published.
 std::unique_ptr<WorkerPause> pause_for_move(const config::Model& running, const config::Model& next,
                                             const WorkerSet& workers, base::Log& log);

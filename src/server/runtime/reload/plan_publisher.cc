@@ -103,6 +103,14 @@ PlanPublisher::PlanPublisher(Setup setup)
     : setup_(std::move(setup)), listeners_(std::make_unique<ListenSet>()) {}
 
 base::Result<void> PlanPublisher::load_credentials() {
+  if (const std::string& login = setup_.model.process.memcached_login; !login.empty()) {
+    auto parsed = front::Credentials::parse(login);
+    if (!parsed) {
+      return std::move(parsed).error();
+    }
+    credentials_ = std::make_shared<const front::Credentials>(std::move(parsed).value());
+    return {};
+  }
   const auto& memcached = setup_.model.process.memcached;
   if (!memcached || memcached->auth_file.empty()) {
     return {};
