@@ -160,8 +160,8 @@ bool LoginCheck::is_same_password(const Secret& left, const Secret& right) const
   if (left == right || !left.is_set() || !right.is_set()) {
     return left == right;
   }
-  const auto one = read_secret(left, model_.process.secret_files);
-  const auto other = read_secret(right, model_.process.secret_files);
+  const auto one = read_passwords(left, model_.process.secret_files);
+  const auto other = read_passwords(right, model_.process.secret_files);
   return !one || !other || *one == *other;  // An unreadable secret has its own report.
 }
 

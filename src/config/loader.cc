@@ -84,6 +84,13 @@ class Loading {
           !flaw.empty()) {
         warn(use, "W45", std::move(flaw), {});
       }
+      const base::Result<Passwords> both = read_passwords(use.secret, model_.process.secret_files);
+      if ((use.key == "token" || use.key == "users") && both && !both->previous.empty()) {
+        warn(
+            use, "W45",
+            fmt::format("only 'redis_auth' accepts the previous password in '{}'", use.secret.text),
+            use.key == "users" ? "give the user a second password rule" : "remove that line");
+      }
     }
   }
 

@@ -62,9 +62,8 @@ const base::Result<std::string>* find_secret_file(const SecretFiles& files,
   return found == files.by_path.end() ? nullptr : &found->second;
 }
 
-}  // namespace
-
-base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& files) {
+/// Returns both passwords of a file as one text.
+base::Result<std::string> read_secret_text(const Secret& secret, const SecretFiles& files) {
   switch (secret.kind) {
     case Secret::Kind::None:
       return std::string();
@@ -88,12 +87,54 @@ base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& f
   return checked(std::string(without_empty_lines(*text)), "file:" + secret.text);
 }
 
+std::string_view find_text_flaw(std::string_view text) {
+  if (text.empty()) {
+    return {};
+  }
+  if (text.find_first_of("\r\n") != std::string_view::npos) {
+    return "a line break";
+  }
+  if (kSpaces.find(text.front()) != std::string_view::npos) {
+    return "a space at its start";
+  }
+  if (kSpaces.find(text.back()) != std::string_view::npos) {
+    return "a space at its end";
+  }
+  const std::optional<base::Lookalike> lookalike = base::find_lookalike(text);
+  return lookalike ? lookalike->name : std::string_view();
+}
+
+}  // namespace
+
+base::Result<Passwords> read_passwords(const Secret& secret, const SecretFiles& files) {
+  base::Result<std::string> read = read_secret_text(secret, files);
+  if (!read) {
+    return std::move(read).error();
+  }
+  const std::string_view text = *read;
+  const std::size_t line_end = text.rfind('\n');
+  if (secret.kind != Secret::Kind::File || line_end == std::string_view::npos ||
+      !text.substr(line_end + 1).starts_with(kPreviousPrefix)) {
+    return Passwords{.current = std::string(text)};
+  }
+  return Passwords{.current = std::string(without_empty_lines(text.substr(0, line_end))),
+                   .previous = std::string(text.substr(line_end + 1 + kPreviousPrefix.size()))};
+}
+
+base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& files) {
+  base::Result<Passwords> passwords = read_passwords(secret, files);
+  if (!passwords) {
+    return std::move(passwords).error();
+  }
+  return std::move(passwords->current);
+}
+
 SecretFiles read_secret_files(const Model& model) {
   SecretFiles files;
   for (const SecretUse& use : secrets_of(model)) {
     const Secret& secret = use.secret;
     if (secret.kind == Secret::Kind::File && find_secret_file(files, secret.text) == nullptr) {
-      files.by_path.emplace_back(secret.text, read_secret(secret));
+      files.by_path.emplace_back(secret.text, read_secret_text(secret, {}));
     }
   }
   return files;
@@ -103,20 +144,15 @@ std::string find_secret_flaw(const Secret& secret, const SecretFiles& files) {
   if (secret.kind == Secret::Kind::Text) {
     return std::string(find_literal_flaw(secret.text));
   }
-  const base::Result<std::string> text = read_secret(secret, files);
-  if (!text || text->empty()) {
+  const base::Result<Passwords> passwords = read_passwords(secret, files);
+  if (!passwords) {
     return {};
   }
-  std::string_view flaw;
-  if (text->find_first_of("\r\n") != std::string::npos) {
-    flaw = "a line break";
-  } else if (kSpaces.find(text->front()) != std::string_view::npos) {
-    flaw = "a space at its start";
-  } else if (kSpaces.find(text->back()) != std::string_view::npos) {
-    flaw = "a space at its end";
-  } else if (const std::optional<base::Lookalike> lookalike = base::find_lookalike(*text)) {
-    flaw = lookalike->name;
-  } else {
+  std::string_view flaw = find_text_flaw(passwords->current);
+  if (flaw.empty()) {
+    flaw = find_text_flaw(passwords->previous);
+  }
+  if (flaw.empty()) {
     return {};
   }
   return fmt::format("the secret from {}{} has {}, which counts as part of it",

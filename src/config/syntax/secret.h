@@ -19,6 +19,9 @@ inline constexpr std::size_t kSecretBytesMax = 16384;
 inline constexpr std::string_view kFilePrefix = "file:";
 inline constexpr std::string_view kEnvironmentPrefix = "env:";
 
+/// This begins the last line of a file that also has the password from before a rotation.
+inline constexpr std::string_view kPreviousPrefix = "previous: ";
+
 /// What `config show` prints in place of a secret.
 inline constexpr std::string_view kHiddenSecret = "***";
 
@@ -26,6 +29,17 @@ inline constexpr std::string_view kHiddenSecret = "***";
 /// file are left out, and so is its line end.
 /// A file is read only if `files` lacks it.
 base::Result<std::string> read_secret(const Secret& secret, const SecretFiles& files = {});
+
+/// A secret, and the one that it replaces while a rotation lasts.
+struct Passwords {
+  std::string current{};
+  std::string previous{};  // Empty unless the secret is in a file that has such a line.
+
+  friend bool operator==(const Passwords&, const Passwords&) = default;
+};
+
+/// As read_secret(), which returns only `current`.
+base::Result<Passwords> read_passwords(const Secret& secret, const SecretFiles& files = {});
 
 /// Reads each file that holds a secret of `model` once.
 SecretFiles read_secret_files(const Model& model);

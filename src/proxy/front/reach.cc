@@ -22,14 +22,19 @@ bool would_admit(const Entrance& other, const Entrance& own, const acl::User* us
   if (user == nullptr) {
     return !other.password && default_user.is_open() && default_user.has_everything();
   }
-  if (user->name() != acl::kDefaultName || other.password == own.password) {
+  if (user->name() != acl::kDefaultName) {
     return true;  // A listener's password replaces only that of the default user.
   }
-  if (other.password) {
-    return !own.password && !default_user.needs_no_password() &&
-           default_user.accepts(*other.password);
+  if (!own.password) {
+    return !other.password ||
+           (!default_user.needs_no_password() && default_user.accepts(*other.password));
   }
-  return own.password && default_user.accepts(*own.password);
+  const auto accepts = [&](const acl::PasswordHash& hash) {
+    return other.password ? hash == other.password || hash == other.previous_password
+                          : default_user.accepts(hash);
+  };
+  // The client may have sent either password.
+  return accepts(*own.password) && (!own.previous_password || accepts(*own.previous_password));
 }
 
 }  // namespace

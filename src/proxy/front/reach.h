@@ -28,10 +28,11 @@ inline constexpr std::string_view kOutOfReachLine =
 
 /// What a listener asks of its clients.
 struct Entrance {
-  std::optional<acl::PasswordHash> password{};  // Without it, the default user decides.
-  std::optional<std::string> client_ca{};       // Clients need a certificate from it.
-  std::string passthrough_pool{};               // The servers of this pool check the logins.
-  bool ignores_users = false;                   // It admits memcached clients whatever the users.
+  std::optional<acl::PasswordHash> password{};           // Without it, the default user decides.
+  std::optional<acl::PasswordHash> previous_password{};  // It is accepted too.
+  std::optional<std::string> client_ca{};                // Clients need a certificate from it.
+  std::string passthrough_pool{};  // The servers of this pool check the logins.
+  bool ignores_users = false;      // It admits memcached clients whatever the users.
 
   friend bool operator==(const Entrance&, const Entrance&) = default;
 };

@@ -92,6 +92,8 @@ struct RespOptions {
   OutputLimits output_limits{};
   /// Replaces the default user's passwords on this listener, like twemproxy's redis_auth.
   std::optional<acl::PasswordHash> password{};
+  /// While `password` is being rotated, the one before it logs in too.
+  std::optional<acl::PasswordHash> previous_password{};
   /// The backends authenticate the clients and check their permissions.
   bool passes_logins = false;
   /// These commands use separate backend connections. It may be null.

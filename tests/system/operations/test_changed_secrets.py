@@ -1,4 +1,4 @@
-"""A secret that has changed takes effect: at a reload, and for the servers' passwords without one."""
+"""A secret that has changed takes effect: at a reload, and for `redis_auth` and the servers' passwords without one."""
 
 import contextlib
 import os
@@ -18,6 +18,7 @@ from support.redis_cluster import RedisCluster
 from support.redis_sentinel import SentinelSetup
 
 CHANGED = "a password file has changed"
+LOST = "has lost the clients' password"
 OLD_TOKEN, NEW_TOKEN = "old-" * 500, "new-" * 500
 # Every key that holds a secret for kvferry's own clients. All name the same file.
 ALL_SECRETS = """\
@@ -73,9 +74,18 @@ class AllSecrets:
         self.ports = [port for owner, port in self.server.listeners() if owner in ("routed", "store", "main")]
         assert len(self.ports) == 3
 
+    def log_in(self, secret):
+        return {self.connect(port).value("AUTH", secret) == b"OK" for port in self.ports}
+
+    def is_token(self, secret):
+        return self.admin.request("metrics", Authorization="Bearer " + secret)[0] == 200
+
     def accept(self, secret):
-        logins = [self.connect(port).value("AUTH", secret) == b"OK" for port in self.ports]
-        return {*logins, self.admin.request("metrics", Authorization="Bearer " + secret)[0] == 200}
+        return {*self.log_in(secret), self.is_token(secret)}
+
+    def wait_logins(self, **expected):
+        wait_for(lambda: all(self.log_in(secret) == {works} for secret, works in expected.items()), PATIENCE_SECONDS,
+                 "the logins are %s" % expected)
 
 
 def test_a_reload_replaces_every_secret_or_none(kvferry, redis_server, redis_wire, token_file):
@@ -83,9 +93,45 @@ def test_a_reload_replaces_every_secret_or_none(kvferry, redis_server, redis_wir
     replace(token_file, NEW_TOKEN)
     reload_and_wait(places.server, places.config + "other: {protocol: store, durable: /dev/null/data, listen: '127.0.0.1:0'}\n")
     assert "reload failed" in places.server.log()
-    assert (places.accept(OLD_TOKEN), places.accept(NEW_TOKEN)) == ({True}, {False})
+    assert (places.accept(OLD_TOKEN), places.is_token(NEW_TOKEN)) == ({True}, False)
     reload_and_wait(places.server, places.config)
     assert (places.accept(OLD_TOKEN), places.accept(NEW_TOKEN)) == ({False}, {True})
+
+
+def test_clients_may_send_both_passwords_of_a_file_whatever_is_reloaded(kvferry, redis_server, redis_wire, token_file):
+    replace(token_file, "old")
+    places = AllSecrets(kvferry, redis_server, redis_wire, token_file)
+    replace(token_file, "new\r\nprevious: old\r")
+    places.wait_logins(old=True, new=True)
+    reload_and_wait(places.server)
+    assert places.log_in("old") == places.log_in("new") == {True}
+    assert places.log_in("previous: old") == places.log_in("") == {False}
+    assert not places.is_token("old") and "only 'redis_auth' accepts the previous password" in places.server.log()
+    replace(token_file, "new")
+    places.wait_logins(old=False, new=True)
+    assert LOST not in places.server.log()
+
+
+def test_a_password_that_is_replaced_in_one_step_stays_with_a_warning(kvferry, redis_server, redis_wire, token_file):
+    replace(token_file, "first")
+    places = AllSecrets(kvferry, redis_server, redis_wire, token_file)
+    replace(token_file, "second")
+    places.wait_logins(first=True, second=True)
+    places.server.wait_log(LOST + ".*previous: PASSWORD", PATIENCE_SECONDS)
+    replace(token_file, "third")
+    places.wait_logins(first=False, second=True, third=True)
+    replace(token_file, "third\nprevious: second")
+    reload_and_wait(places.server)
+    assert places.log_in("second") == places.log_in("third") == {True}
+
+
+def test_a_previous_password_shows_no_pool_that_would_refuse_it(kvferry, redis_server, redis_wire, tmp_path):
+    replace(tmp_path / "a", "new\nprevious: old")
+    replace(tmp_path / "b", "new")
+    proxy = kvferry("".join(pool(name, [redis_server("--requirepass", "new").port], protocol="redis",
+                                 redis_auth="file:%s" % (tmp_path / name)) for name in "ab"))
+    assert isinstance(redis_wire(proxy.port("a"), "old").value("SLOWLOG", "RESET"), ReplyError)
+    assert redis_wire(proxy.port("b"), "new").value("SLOWLOG", "RESET") == b"OK"
 
 
 def test_a_pipe_serves_every_key_and_keeps_its_secret_until_it_is_filled_again(kvferry, redis_server, redis_wire, tmp_path):

@@ -218,9 +218,11 @@ acl::UserPtr RespLogin::find_user(std::string_view name, std::string_view passwo
   if (user == nullptr) {
     return nullptr;
   }
-  const auto& listener_password = connection_.options().password;
-  const bool is_good = listener_password && name == acl::kDefaultName
-                           ? user->is_on() && hash == listener_password
+  const RespOptions& options = connection_.options();
+  const bool is_current = hash == options.password;
+  const bool is_previous = hash == options.previous_password;
+  const bool is_good = options.password && name == acl::kDefaultName
+                           ? user->is_on() && (is_current || is_previous)
                            : user->accepts(hash);
   return is_good ? user : nullptr;
 }

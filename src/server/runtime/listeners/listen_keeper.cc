@@ -420,6 +420,8 @@ base::Result<ListenSet> ListenSet::open(const config::Model& model, std::size_t 
     plan.has_scripts = wanted.has_scripts;
     plan.tag = wanted.options->tag;
     plan.service = std::move(wanted.service);
+    plan.password_file =
+        wanted.password.kind == config::Secret::Kind::File ? wanted.password.text : std::string();
     if (auto known = ask_for_password(wanted.password, model.process.secret_files, wanted.owner,
                                       plan.service);
         !known) {

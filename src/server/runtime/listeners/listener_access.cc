@@ -58,6 +58,7 @@ front::ScriptChecker script_checker_of(const ListenerPlan& listener, const confi
 void describe_entrance(ListenerPlan& listener, bool shares_data) {
   front::ServiceOptions& service = listener.service;
   service.entrance = {.password = service.resp.password,
+                      .previous_password = service.resp.previous_password,
                       .passthrough_pool = service.resp.passes_logins ? listener.pool : ""};
   if (service.tls != nullptr && config::needs_certificate(service.tls->options())) {
     service.entrance.client_ca = service.tls->options().ca;

@@ -76,6 +76,7 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) {
 
 void PoolSet::commit(Keepers keepers, const config::Model& model) {
   keepers_ = std::move(keepers);
+  password_files_.follow_for_clients(model);
   auto before = std::exchange(server_infos_, {});
   for (const config::PoolConfig& pool : model.pools) {
     if (!pool.is_redis() || !pool.has_servers()) {
@@ -126,6 +127,12 @@ base::Result<void> PoolSet::open_script_pools(const ScriptPools::RequestedPools&
 
 void PoolSet::sweep_script_pools() {
   if (script_pools_.sweep()) {
+    context_.publish();
+  }
+}
+
+void PoolSet::poll_password_files() {
+  if (password_files_.poll()) {
     context_.publish();
   }
 }

@@ -52,8 +52,9 @@ class PoolSet {
   base::Result<void> open_script_pools(const ScriptPools::RequestedPools& pools);
   /// Closes the pools that no script uses any longer.
   void sweep_script_pools();
-  /// Gives new connections the current content of the files that hold the servers' passwords.
-  void poll_password_files() { password_files_.poll(); }
+  /// Gives new connections, to servers and from clients, the current content of the password files.
+  void poll_password_files();
+  const PasswordFiles& password_files() const { return password_files_; }
 
   // Workers report these. A pool that no longer exists is ignored.
   void on_backend_down(const std::string& pool, const std::string& label);

@@ -22,11 +22,12 @@ namespace kvferry::runtime {
 class ClientRotation;
 
 struct ListenerPlan {
-  net::Address address;      // The bound address, which identifies it across reloads.
-  std::string pool;          // Name of its pool; empty for the embedded store.
-  std::string routes;        // Its entry of `routes`, if it has one instead of a pool.
-  bool has_scripts = false;  // Lua scripts route its requests, even if it has a pool.
-  std::string tag;           // Selects the scripts' hooks; empty for untagged hooks.
+  net::Address address;       // The bound address, which identifies it across reloads.
+  std::string pool;           // Name of its pool; empty for the embedded store.
+  std::string routes;         // Its entry of `routes`, if it has one instead of a pool.
+  bool has_scripts = false;   // Lua scripts route its requests, even if it has a pool.
+  std::string tag;            // Selects the scripts' hooks; empty for untagged hooks.
+  std::string password_file;  // Has its clients' passwords, which follow it; empty without one.
   front::ServiceOptions service;
   net::ListenOptions listen;
   std::shared_ptr<front::ClientLimit> clients;  // Its limit, shared by all workers.

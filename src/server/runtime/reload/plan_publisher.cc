@@ -30,7 +30,9 @@ void adjust_to_ring(const config::PoolConfig& store, front::ServiceOptions& opti
     options.resp.store_db_base = store.options.redis.db_base;
     options.resp.store_version_db = *version_db;
   }
-  options.resp.password.reset();  // The password is for the store, not for clients of the ring.
+  // The password is for the store, not for clients of the ring.
+  options.resp.password.reset();
+  options.resp.previous_password.reset();
   // A value goes to several replicas, so it cannot be streamed.
   options.resp.streams_values = false;
   options.parser.stream_bytes_min = memcache::kValueBytesMax;
@@ -164,6 +166,7 @@ void PlanPublisher::publish() {
   plan->listeners = listeners_->plans();
   for (ListenerPlan& listener : plan->listeners) {
     listener.service.credentials = credentials_;
+    setup_.pools.password_files().describe(listener.password_file, listener.service.resp);
     describe_backends(listener);
   }
   describe_access(setup_.model, setup_.ring.config(), plan->listeners, guarded_pools_);
