@@ -82,8 +82,8 @@ def shard(slots, *entries) -> dict:
 
 
 class MockSentinel(MockServer):
-    def report(self, primary, epoch: int):
-        self.replies = {**self.replies, "SENTINEL MASTER": {"config-epoch": str(epoch), "flags": "master"},
+    def report(self, primary, epoch: int, flags="master"):
+        self.replies = {**self.replies, "SENTINEL MASTER": {"config-epoch": str(epoch), "flags": flags},
                         "SENTINEL GET-MASTER-ADDR-BY-NAME": ["127.0.0.1", str(primary.port)],
                         "SENTINEL REPLICAS": [], "SENTINEL SENTINELS": []}
 

@@ -101,9 +101,26 @@ void SentinelSource::on_change() {
   }
 }
 
+SentinelSource::Support SentinelSource::support_for(std::size_t master,
+                                                    const MasterReport& report) const {
+  Support support;
+  for (const auto& link : links_) {
+    const MasterReport* const other = link->report(master);
+    if (other != nullptr && other->epoch == report.epoch && other->primary == report.primary) {
+      ++support.votes;
+      support.is_up = support.is_up || !other->is_failing;
+    }
+  }
+  return support;
+}
+
 const MasterReport* SentinelSource::best_report(std::size_t master) const {
   const auto rank = [&](const SentinelLink& link, const MasterReport& report) {
-    return std::tuple(report.epoch, report.primary == masters_[master]->reported(),
+    const Support support = support_for(master, report);
+    const bool is_followed = report.primary == masters_[master]->reported();
+    // A primary in use that fails is replaced by a failover, not by a lone Sentinel's other one.
+    const bool is_in_use = is_followed && masters_[master]->has_primary();
+    return std::tuple(report.epoch, support.votes, is_in_use, support.is_up, is_followed,
                       link.problem(master).empty());
   };
   const SentinelLink* best_link = nullptr;

@@ -1,8 +1,9 @@
 // SentinelSource: follows the masters that Sentinels monitor.
 //
 // Every Sentinel is asked and subscribed to on its own, so a slow one delays nothing. For each
-// master, the report with the highest config-epoch applies. A changed layout is reported at once,
-// also between refreshes.
+// master, the report with the highest config-epoch applies. At equal epochs, as before the first
+// failover, the primary that most Sentinels name wins, then the one in use, and then one that is
+// not reported as down. A changed layout is reported at once, also between refreshes.
 //
 // Threads: control.
 #pragma once
@@ -39,10 +40,17 @@ class SentinelSource final : public Source {
   SentinelCount sentinels() const override;
 
  private:
+  /// What the Sentinels say that name one primary at one epoch.
+  struct Support {
+    std::size_t votes = 0;
+    bool is_up = false;  // At least one of them does not report it as failing.
+  };
+
   void add_link(const placement::ServerOptions& server);
   void begin_round();
   void on_change();
   void on_slow();
+  Support support_for(std::size_t master, const MasterReport& report) const;
   /// Returns null if no Sentinel has reported that master.
   const MasterReport* best_report(std::size_t master) const;
   /// Returns true if some Sentinels that answer report `master`, but none with the primary in use.

@@ -112,6 +112,46 @@ def test_a_lagging_sentinel_does_not_move_the_pool_back(kvferry, redis_wire, moc
     expect_primary(client, old)
 
 
+@pytest.mark.parametrize("flags", ["master", "s_down,master"])
+def test_at_equal_epochs_two_sentinels_outvote_one(kvferry, redis_wire, cleanup, mocks, flags):
+    right, placeholder, sentinels = mocks
+    wrong = MockSentinel(cleanup)
+    wrong.report(placeholder, 1, flags)
+    client = redis_wire(kvferry(sentinel_pool([wrong, *sentinels])).port())
+    expect_primary(client, right)
+
+    for sentinel in sentinels:
+        sentinel.report(right, 1, "s_down,master")
+    for sentinel in sentinels:
+        sentinel.wait_asked("SENTINEL MASTER")
+    assert client.value("GET", "k") == right.address.encode()
+
+
+def test_in_a_tie_a_primary_that_is_down_loses_unless_it_is_in_use(kvferry, redis_wire, mocks):
+    placeholder, right, (first, second) = mocks
+    placeholder.stop()
+    first.report(placeholder, 0, "s_down,master,disconnected")
+    second.report(right, 0)
+    proxy = kvferry(sentinel_pool([first, second]))
+    client = redis_wire(proxy.port())
+    expect_primary(client, right)
+    wait_state(proxy, right, PRIMARY)
+    settled = changes(proxy)
+
+    first.report(placeholder, 0)
+    second.report(right, 0, "s_down,master")
+    for sentinel in (first, second):
+        sentinel.wait_asked("SENTINEL MASTER")
+    assert client.value("GET", "k") == right.address.encode() and changes(proxy) == settled
+
+
+def test_one_sentinel_with_a_higher_epoch_outranks_two(kvferry, redis_wire, cleanup, mocks):
+    _, new, sentinels = mocks
+    leader = MockSentinel(cleanup)
+    leader.report(new, 2)
+    expect_primary(redis_wire(kvferry(sentinel_pool([*sentinels, leader])).port()), new)
+
+
 def test_sentinels_that_were_set_up_anew_are_followed_despite_their_lower_epoch(kvferry, redis_wire, mocks):
     old, new, sentinels = mocks
     client = redis_wire(kvferry(sentinel_pool(sentinels)).port())
