@@ -56,6 +56,7 @@ Greeting redis_greeting(const RedisOptions& options, resp::Version version,
   if (!options.password.empty() || (options.is_of_client && !options.user.empty())) {
     greeting = login_greeting(options, Greeting::Step::Auth);
   }
+  greeting.generation = options.generation;
   if (version == resp::Version::Three) {
     const std::array<std::string_view, 2> words = {"HELLO", "3"};
     add_step(greeting, Greeting::Step::Hello, words);

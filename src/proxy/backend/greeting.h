@@ -48,6 +48,8 @@ struct Greeting {
   std::string after_login;  // The commands of the other steps.
   std::array<Step, kStepsMax> steps{};
   std::uint8_t step_count = 0;  // Each step has one reply.
+  /// The server's generation. It is not sent, but a connection ends when its greeting is outdated.
+  std::uint32_t generation = 0;
 
   bool empty() const noexcept { return step_count == 0; }
   friend bool operator==(const Greeting&, const Greeting&) = default;

@@ -1,5 +1,6 @@
 #include "proxy/backend/redirect.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -50,7 +51,18 @@ Redirect parse_redirect(std::string_view line) noexcept {
       return redirect;
     }
   }
-  return {};
+  return replica_refusal(line).empty() ? Redirect{} : Redirect{.kind = Redirect::Kind::ReadOnly};
+}
+
+std::string_view replica_refusal(std::string_view line) noexcept {
+  // Redis 6 puts the error of a script's command at the end of its own.
+  if (line.starts_with("-ERR Error running script")) {
+    line.remove_prefix(std::min(line.find("-READONLY "), line.size()));
+  }
+  const bool is_of_replica =
+      line.starts_with("-READONLY You can't write against a read only ") ||
+      line.starts_with("-READONLY Can not run script with write flag on readonly ");
+  return is_of_replica ? line : std::string_view();
 }
 
 }  // namespace kvferry::backend

@@ -3,7 +3,7 @@
 //
 // Source:    redis.io, "Redis cluster specification".
 // Lifetime:  `host` views the parsed line.
-// Threads:   values and a pure function.
+// Threads:   values and pure functions.
 #pragma once
 
 #include <cstdint>
@@ -34,5 +34,9 @@ struct Redirect {
 
 /// Parses an error reply, from its '-' on. The line end is optional.
 Redirect parse_redirect(std::string_view line) noexcept;
+
+/// Returns `line` from its "-READONLY" on, if that is in a replica's words and not in those of a
+/// script or a proxy. Otherwise the result is empty.
+std::string_view replica_refusal(std::string_view line) noexcept;
 
 }  // namespace kvferry::backend

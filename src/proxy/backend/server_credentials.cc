@@ -17,6 +17,7 @@ void assign_credentials(const PoolOptions& options, ServerOptions& server) {
 
 RedisOptions login_of(const PoolOptions& options, const ServerOptions& server) {
   RedisOptions login = options.redis;
+  login.generation = server.generation;
   if (server.credentials && !login.is_of_client) {
     const ServerCredentials& own = options.credentials.at(*server.credentials);
     login.user = own.user.empty() ? options.redis.user : own.user;

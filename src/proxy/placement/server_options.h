@@ -24,6 +24,8 @@ struct ServerOptions {
   std::string zone{};   // Empty if it is unknown.
   std::string group{};  // The name of its group or Sentinel master, if it has one.
   std::optional<std::uint32_t> credentials{};  // See backend::assign_credentials().
+  /// A snapshot raises it to replace all connections to a Redis server. This is not a setting.
+  std::uint32_t generation = 0;
 
   friend bool operator==(const ServerOptions&, const ServerOptions&) = default;
 };

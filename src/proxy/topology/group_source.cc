@@ -62,6 +62,11 @@ SourceMemory GroupSource::memory() const {
   return memory;
 }
 
+void GroupSource::refresh() {
+  doubts_primaries_ = true;
+  schedule_.request();
+}
+
 void GroupSource::begin_round() {
   if (context_.options.topology.role_source == backend::RoleSource::Config) {
     schedule_.finish(RefreshOutcome::Settled);
@@ -70,18 +75,27 @@ void GroupSource::begin_round() {
     return;
   }
   context_.loop.timers().arm(slow_timer_, context_.loop.now() + kSlowServerWait);
-  const auto ask_role = [this](Member& member) {
-    if (member.connection->is_busy()) {
-      return;
-    }
-    member.connection->ask(role_commands(), [this, &member, is_open = member.connection->is_open()](
-                                                const NodeConnection::Answer& answer) {
-      on_role(member, is_open, answer);
-    });
-  };
+  const bool doubts_primaries = std::exchange(doubts_primaries_, false);
   for (Group& group : groups_) {
-    std::ranges::for_each(group.members, ask_role);
+    for (std::size_t index = 0; index < group.members.size(); ++index) {
+      Member& member = group.members[index];
+      ask_role(member, group.primary ? doubts_primaries && index == group.primary
+                                     : member.role == Role::Replica);
+    }
   }
+}
+
+void GroupSource::ask_role(Member& member, bool needs_new_connection) {
+  if (member.connection->is_busy()) {
+    return;
+  }
+  if (needs_new_connection) {
+    member.connection->close();
+  }
+  member.connection->ask(role_commands(), [this, &member, is_open = member.connection->is_open()](
+                                              const NodeConnection::Answer& answer) {
+    on_role(member, is_open, answer);
+  });
 }
 
 void GroupSource::on_role(Member& member, bool is_same_connection,

@@ -9,6 +9,10 @@
 // replaces a silent primary. It is elected only as the sole claimant, after the primary in use has
 // become a replica or has left the configuration.
 //
+// A member's address may be a load balancer's, which leaves open connections with a demoted
+// primary. A new connection therefore asks the replicas of a group that has no primary, and the
+// primary after a request has found the layout outdated.
+//
 // Threads: control.
 #pragma once
 
@@ -33,7 +37,10 @@ class GroupSource final : public Source {
   explicit GroupSource(SourceContext context);
 
   void start() override { schedule_.start(); }
-  void refresh() override { schedule_.request(); }
+  void refresh() override;
+  void on_server_failed(const placement::ServerOptions& /*server*/) override {
+    schedule_.request();
+  }
   SourceMemory memory() const override;
 
  private:
@@ -53,6 +60,7 @@ class GroupSource final : public Source {
   };
 
   void begin_round();
+  void ask_role(Member& member, bool needs_new_connection);
   void on_role(Member& member, bool is_same_connection, const NodeConnection::Answer& answer);
   void end_round();
   static void elect(Group& group);
@@ -65,6 +73,7 @@ class GroupSource final : public Source {
   net::Timer slow_timer_;
   std::vector<Group> groups_;  // As in TopologyOptions::groups.
   std::optional<Layout> reported_;
+  bool doubts_primaries_ = false;  // refresh() was called since the last round began.
 };
 
 }  // namespace kvferry::topology

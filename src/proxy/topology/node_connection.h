@@ -47,6 +47,8 @@ class NodeConnection {
   /// Sends `commands` in one pipeline. It must not be busy. The callback runs once, within the
   /// pool's check_timeout, plus its connect_timeout if the connection is not open.
   void ask(const std::vector<Command>& commands, Callback callback);
+  /// Makes the next question open a new connection. It must not be busy.
+  void close() { connection_.reset(); }
   /// Sets the receiver of the messages of subscribed channels, before the first ask().
   void on_message(MessageCallback callback) { on_message_ = std::move(callback); }
 

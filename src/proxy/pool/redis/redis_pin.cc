@@ -9,7 +9,9 @@
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/request_writer.h"
+#include "proxy/backend/redirect.h"
 #include "proxy/pool/redis/database_numbers.h"
+#include "proxy/pool/redis/fleet/displacement.h"
 #include "proxy/pool/redis/redis_block.h"
 #include "proxy/pool/redis/redis_pins.h"
 #include "proxy/pool/redis/redis_scripts.h"
@@ -29,6 +31,8 @@ namespace {
 constexpr std::string_view kAskId = "*2\r\n$6\r\nCLIENT\r\n$2\r\nID\r\n";
 constexpr std::string_view kUnwatch = "*1\r\n$7\r\nUNWATCH\r\n";
 constexpr std::string_view kDiscard = "*1\r\n$7\r\nDISCARD\r\n";
+/// The shortest time between two reports of one pin to the control thread.
+constexpr base::Millis kPinReportInterval{1000};
 
 }  // namespace
 
@@ -343,6 +347,16 @@ void RedisPin::on_link_failed(backend::Link& link, const backend::Failure& failu
   }
   lane_.on_link_failed(link, failure);
   on_closed_link();
+}
+
+/// A pool that follows failovers sees READONLY in the reply, and any other learns of it only here.
+void RedisPin::on_error_reply(Call& /*call*/, std::string_view error) {
+  const std::string_view refusal = backend::replica_refusal(error);
+  if (!refusal.empty() && context_.loop.now() >= next_report_at_ &&
+      displacement_of(options(), error) == Displacement::None) {
+    next_report_at_ = context_.loop.now() + kPinReportInterval;
+    report_displacement(context_, options(), lane_.server(), refusal);
+  }
 }
 
 void RedisPin::on_link_empty(backend::Link& /*link*/) {

@@ -102,6 +102,7 @@ class RedisPin final : public call::RedisPin,
   void on_version_told(bool has_version) override { lane_.on_version_told(has_version); }
   void on_link_proven(backend::Link& link) override;
   void on_link_failed(backend::Link& link, const backend::Failure& failure) override;
+  void on_error_reply(call::Call& call, std::string_view error) override;
   void on_link_stalled(backend::Link& /*link*/) override {}  // It blocks no other client.
   void ask_again(call::Call& /*call*/, std::string_view /*request*/) override { KVF_CHECK(false); }
   void on_link_empty(backend::Link& link) override;
@@ -139,6 +140,7 @@ class RedisPin final : public call::RedisPin,
   std::string_view why_dropped_;
   call::Call* asker_ = nullptr;  // A CLIENT UNBLOCK that waits for client_id_.
   base::SteadyTime idle_since_{};
+  base::SteadyTime next_report_at_{};  // Of a READONLY.
   Phase phase_ = Phase::Idle;
   PendingCleanup pending_cleanup_ = PendingCleanup::Nothing;
   call::Unblocking unblocking_ = call::Unblocking::Timeout;  // The mode of asker_.

@@ -211,8 +211,12 @@ void Redirector::on_redirect(backend::Backend& backend, Call& call, std::string_
   const bool is_of_layout = redirect.kind == Redirect::Kind::Moved ||
                             redirect.kind == Redirect::Kind::ReadOnly ||
                             redirect.kind == Redirect::Kind::ClusterDown;
+  const std::string_view refusal = backend::replica_refusal(error);
+  if (!refusal.empty()) {
+    error = refusal;  // A report has room only for the start of an error.
+  }
   if (!routes_.has_failover()) {
-    if ((is_of_layout || redirect.names_node()) && !is_script) {
+    if (!refusal.empty() || ((is_of_layout || redirect.names_node()) && !is_script)) {
       report(backend.server(), error);
     }
     return;
