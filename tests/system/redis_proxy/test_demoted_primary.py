@@ -60,7 +60,8 @@ def fixture_pair(tmp_path, cleanup):
 
 
 def redis_pool(workers=1, **keys) -> str:
-    keys = {"protocol": "redis", "listen": "127.0.0.1:0", "timeout": "30s", "connect_timeout": "30s", "check_timeout": "30s", **keys}
+    keys = {"protocol": "redis", "listen": "127.0.0.1:0", "timeout": "30s", "connect_timeout": "30s", "check_timeout": "30s",
+            **keys}
     return "kvferry:\n  workers: %d\nmain:\n" % workers + "".join("  %s: %s\n" % pair for pair in keys.items())
 
 
@@ -76,7 +77,8 @@ def run_all(client, commands):
 
 
 def wait_written(client, commands, server):
-    wait_for(lambda: [run_all(client, commands)] and server.run("GET", "k") == b"v", SETTLE_SECONDS, "a write reaches %s" % server)
+    wait_for(lambda: [run_all(client, commands)] and server.run("GET", "k") == b"v", SETTLE_SECONDS,
+             "a write reaches %s" % server)
 
 
 @pytest.mark.parametrize("form, write", [("list", write) for write in WRITES] + [("group", "command"), ("probe", "command")])
@@ -155,8 +157,8 @@ def test_a_readonly_in_a_script_s_own_words_starts_no_check(kvferry, redis_wire,
 def test_a_probed_group_of_two_services_ends_at_the_one_that_leads_to_the_primary(kvferry, redis_wire, pair, cleanup):
     old, new, writes = pair()
     reads = Service(cleanup, new)
-    proxy = kvferry(redis_pool(role_source="probe", groups="[{name: g, servers: ['%s', '%s']}]" % (writes.address, reads.address)))
-    client = redis_wire(proxy.port())
+    groups = "[{name: g, servers: ['%s', '%s']}]" % (writes.address, reads.address)
+    client = redis_wire(kvferry(redis_pool(role_source="probe", groups=groups)).port())
     wait_written(client, WRITES["command"], old)
     writes.target, reads.target = new, old
     switch(old, new)
