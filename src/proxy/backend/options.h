@@ -99,6 +99,7 @@ struct RedisOptions {
   AuthMode auth_mode = AuthMode::Proxy;
   std::uint32_t max_user_lanes = 64;  // Users with open connections, per worker.
   bool is_of_client = false;          // The credentials are a client's. This is not a setting.
+  std::uint32_t generation = 0;       // The server's, from login_of(). This is not a setting.
   std::vector<std::string> slow_commands{};       // These commands use separate links.
   bool sums_keyspace = false;                     // INFO counts the keys of the backends.
   std::uint32_t tracking_table_keys = 1'000'000;  // Keys of CLIENT TRACKING, per worker.

@@ -115,19 +115,6 @@ std::string_view hint_for_error(const backend::TopologyOptions& topology, std::s
   if (error.starts_with("MOVED") || error.starts_with("ASK") || error.starts_with("CLUSTERDOWN")) {
     return hint_for_mode(topology, "cluster");
   }
-  if (!error.starts_with("READONLY")) {
-    return {};
-  }
-  if (topology.kind == backend::TopologyKind::Fixed ||
-      topology.kind == backend::TopologyKind::Dns) {
-    return "backend is a read-only replica; to follow failovers, set protocol: redis_sentinel, "
-           "or groups with role_source: probe";
-  }
-  if (topology.kind == backend::TopologyKind::Groups &&
-      topology.role_source == backend::RoleSource::Config) {
-    return "the first server of a group is a read-only replica; to follow failovers, set "
-           "role_source: probe";
-  }
   return {};
 }
 
@@ -172,6 +159,9 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
   }
   keeper->connect_rate_ =
       before != nullptr ? before->connect_rate_ : std::make_shared<backend::ConnectRate>();
+  if (before != nullptr) {
+    keeper->demotions_.take_over(before->demotions_);
+  }
   if (auto opened = keeper->open_tls(); !opened) {
     return std::move(opened).error();
   }
@@ -349,6 +339,7 @@ base::Result<void> PoolKeeper::make_snapshot() const {
   snapshot->subscriptions = subscriptions_;
   for (const auto& server : servers_) {
     snapshot->options.servers.push_back(server->server());
+    snapshot->options.servers.back().generation = demotions_.generation(server->server().label);
     // A server that is taken out gets no address, so it receives no requests but keeps its keys.
     snapshot->addresses.push_back(server->is_taken_out() ? net::Address() : server->address());
     snapshot->health.push_back(server->health());
@@ -526,6 +517,7 @@ void PoolKeeper::on_down(const std::string& label) {
 
 void PoolKeeper::on_layout_outdated(const std::string& label, std::string_view error) {
   log_hint(label, hint_for_error(options_.topology, error));
+  demotions_.on_error(*snapshot(), label, error);
   if (layouts_ != nullptr && error.empty()) {
     layouts_->confirm();
   } else if (layouts_ != nullptr) {

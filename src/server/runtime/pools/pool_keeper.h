@@ -21,6 +21,7 @@
 #include "core/pubsub/subscription_counts.h"
 #include "proxy/pool/diversion.h"
 #include "proxy/pool/snapshot.h"
+#include "server/runtime/pools/demotion_check.h"
 #include "server/runtime/pools/keeper_context.h"
 #include "server/runtime/pools/layout_keeper.h"
 #include "server/runtime/pools/server_keeper.h"
@@ -111,6 +112,7 @@ class PoolKeeper {
 
   Context context_;  // Its publishing functions also mark the snapshot as stale.
   backend::PoolOptions options_;
+  DemotionCheck demotions_{context_, options_};
   net::TlsContextPtr tls_;
   std::shared_ptr<backend::ConnectRate> connect_rate_;
   std::shared_ptr<pool::RedisShared> redis_;                         // Of a Redis pool.
