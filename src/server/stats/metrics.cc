@@ -390,7 +390,8 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
          "kvferry_backend_ejections_total", "Ejections"},
         {delete_figure<&backend::DeleteStats::missed>, "deletes_missed",
          "kvferry_backend_deletes_missed_total",
-         "Keys whose delete the server has missed; only with `delete_log`"},
+         "Keys whose delete the server has missed; only with `delete_log`, or where keys are "
+         "diverted"},
         {delete_figure<&backend::DeleteStats::replayed>, "deletes_replayed",
          "kvferry_backend_deletes_replayed_total", "Missed deletes that were replayed"},
         {delete_figure<&backend::DeleteStats::bytes>, "delete_log_bytes",

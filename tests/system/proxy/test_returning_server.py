@@ -289,6 +289,21 @@ def test_the_keys_outlast_a_reload_and_with_a_delete_log_a_kill(make_site, tmp_p
     wait_for(lambda: {site.other.get(key) for key in written} == {None}, PATIENCE_SECONDS, "the substitute has no leftovers")
 
 
+@pytest.mark.parametrize("keys", [{"on_down": "next"}, GUTTER], ids=lambda keys: keys["on_down"])
+@pytest.mark.parametrize("has_files", [False, True])
+def test_a_server_that_replaces_an_absent_one_gets_its_deletes(site, tmp_path, keys, has_files):
+    config = site.pool(**keys, **({"delete_log": tmp_path / "deletes"} if has_files else {}))
+    client = site.start(config)
+    untouched, *written = site.own_keys
+    site.eject()
+    for key in written:
+        client.insist(key, "first")
+    # The new address leads to the same data, as if proxies with the new file had written it there.
+    site.proxies[0].reload("kvferry:\n  workers: 2\n" + config.replace(site.cable.address, site.servers[0].address))
+    wait_settled([client], untouched, dict.fromkeys(written, "first"))
+    assert {site.owner.get(key) for key in written} == {None}
+
+
 def overfill(client: Client) -> list:
     return [client.set("filler:%d" % number, "v") for number in range(1000)]
 
@@ -355,7 +370,8 @@ def test_a_write_that_a_later_child_has_acknowledged_is_remembered(site, route):
 
 def test_a_failover_remembers_a_watched_transaction_but_no_refused_write(make_site):
     site = make_site("redis")
-    client = site.start(failover_site(site, "{failover: {children: [main, {rename: {child: spare, from: '', to: 'spare:'}}]}}"), "front")
+    route = "{failover: {children: [main, {rename: {child: spare, from: '', to: 'spare:'}}]}}"
+    client = site.start(failover_site(site, route), "front")
     site.cable.cut()
     site.wait_log("backend does not answer", 1)
     wait_for(lambda: client.wire.value("WATCH", KEYS[0]) == b"OK", PATIENCE_SECONDS, "the later child watches")

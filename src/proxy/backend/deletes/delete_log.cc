@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fmt/format.h>
+#include <limits>
 #include <sys/stat.h>
 #include <system_error>
 #include <unistd.h>
@@ -302,6 +303,22 @@ bool DeleteLog::append(std::string_view records, const LogLimit& limit) {
     on_pending_();
   }
   return true;
+}
+
+void DeleteLog::inherit(const DeleteLog& other) {
+  KVF_CHECK(&other != this);
+  std::string records;
+  {
+    const Guard guard(other);
+    records = other.read_at(kEmptyLogBytes, other.size());
+  }
+  const ParsedDeletes parsed = parse_deletes(records);
+  if (other.loss() || parsed.size_bytes != records.size() ||
+      (!records.empty() && parsed.records.front().kind == DeleteRecord::Kind::Flush)) {
+    lose("the log of the server that it replaces was lost");
+  } else {
+    append(records, {.bytes_max = std::numeric_limits<std::uint64_t>::max()});
+  }
 }
 
 base::Result<void> DeleteLog::refresh() {

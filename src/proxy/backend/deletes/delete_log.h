@@ -65,6 +65,9 @@ class DeleteLog {
   /// Adds those of the packed `records` that do not await their replay already, without waiting for
   /// the disk. If the write fails, the log is lost. Returns false if `limit` refuses them.
   bool append(std::string_view records, const LogLimit& limit);
+  /// Adds the records of `other`, beyond any limit. If that log has lost some, this one is lost
+  /// too.
+  void inherit(const DeleteLog& other);
 
   /// Syncs the file, and notices what other processes have done to it. Call it about once a second.
   /// It fails if the file was removed and cannot be created again.

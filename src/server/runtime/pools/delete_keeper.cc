@@ -80,9 +80,26 @@ DeleteKeeper::~DeleteKeeper() {
   setup_.context.delete_logs->remove(*this);
 }
 
+void DeleteKeeper::succeed(const DeleteKeeper& other) {
+  if (other.log_ != log_ && other.leftovers_.in_stand_ins != nullptr) {
+    inherited_ = {.missed = other.log_, .leftovers = other.leftovers_};
+  }
+}
+
+/// Workers fill the inherited logs until they have the new snapshot, so the first tick that follows
+/// the start reads them again.
 void DeleteKeeper::start() {
   setup_.context.delete_logs->add(*this);
+  ServerLogs inherited = inherited_;
   tick();
+  inherited_ = std::move(inherited);
+}
+
+void DeleteKeeper::inherit() {
+  if (const ServerLogs logs = std::exchange(inherited_, {}); logs.missed != nullptr) {
+    log_->inherit(*logs.missed);
+    leftovers_.in_stand_ins->inherit(*logs.leftovers.in_stand_ins);
+  }
 }
 
 bool DeleteKeeper::may_flush() const {
@@ -95,6 +112,7 @@ bool DeleteKeeper::may_flush() const {
 }
 
 void DeleteKeeper::tick() {
+  inherit();
   const base::Result<void> refreshed = log_->refresh();
   if (!std::exchange(has_reported_removal_, !refreshed) && !refreshed) {
     report(base::LogLevel::Error, "delete log was removed, and will not survive a restart", "error",

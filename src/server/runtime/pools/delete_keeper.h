@@ -71,6 +71,8 @@ class DeleteKeeper {
   DeleteKeeper& operator=(const DeleteKeeper&) = delete;
   ~DeleteKeeper();
 
+  /// The server has taken the name of the one with these logs, and so has missed the same writes.
+  void succeed(const DeleteKeeper& other);
   void start();
   /// Returns whether the log is pending, in which case an attempt is now scheduled or running.
   bool wake();
@@ -85,6 +87,7 @@ class DeleteKeeper {
   static constexpr base::Millis kRetryInterval{200};
 
   bool may_flush() const;
+  void inherit();
   void tick();
   void attempt();
   void on_end(const base::Result<void>& outcome);
@@ -95,6 +98,7 @@ class DeleteKeeper {
   Setup setup_;
   std::shared_ptr<backend::DeleteLog> log_;
   pool::PoolSnapshot::Leftovers leftovers_;
+  ServerLogs inherited_;  // Null unless the server has just replaced another.
   std::unique_ptr<backend::DeleteReplay> replay_;
   net::Timer tick_timer_;
   net::Timer attempt_timer_;

@@ -1,6 +1,7 @@
 #include "server/runtime/pools/pool_keeper.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <variant>
 
@@ -91,8 +92,7 @@ PlacementResult place_shards(const pool::PoolSnapshot& snapshot, const std::vect
       owners[i].weight = 1;  // SRV records may have weights.
     }
   }
-  return placement::Placement::make(options.placement, owners, is_live,
-                                    pool::absent_rule(options));
+  return placement::Placement::make(options.placement, owners, is_live, pool::absent_rule(options));
 }
 
 /// Returns advice if a server in `mode`, as INFO names it, needs another `protocol`.
@@ -182,7 +182,7 @@ base::Result<std::unique_ptr<PoolKeeper>> PoolKeeper::make(const Context& contex
     return std::move(opened).error();
   }
   if (before != nullptr && options.diversion.is_on()) {
-    keeper->settling_ = before->settling_;
+    keeper->take_over_outages(*before);
   }
   if (auto made = keeper->make_snapshot(); !made) {
     return std::move(made).error();
@@ -276,6 +276,22 @@ void PoolKeeper::follow_layout(bool is_urgent) {
 std::string PoolKeeper::shard_name(std::size_t index) const {
   const bool has_layout = layouts_ != nullptr && layouts_->layout() != nullptr;
   return has_layout ? layouts_->layout()->shards[index].name : std::string();
+}
+
+/// A server that gets the name of another has the same keys, so it also gets that one's outage.
+void PoolKeeper::take_over_outages(const PoolKeeper& before) {
+  settling_ = before.settling_;
+  std::map<std::string_view, const ServerKeeper*> named;
+  for (const auto& server : before.servers_) {
+    if (!server->server().name.empty()) {
+      named.emplace(server->server().name, server.get());
+    }
+  }
+  for (const auto& server : servers_) {
+    if (const auto found = named.find(server->server().name); found != named.end()) {
+      server->succeed(*found->second);
+    }
+  }
 }
 
 /// Gives each shard's logs to its primary.

@@ -99,6 +99,7 @@ class PoolKeeper {
   void follow_layout(bool is_urgent);
   base::Result<void> make_snapshot() const;
   base::Result<void> open_logs();
+  void take_over_outages(const PoolKeeper& before);
   std::string shard_name(std::size_t index) const;
   base::Result<void> add_delete_logs(pool::PoolSnapshot& snapshot) const;
   base::Result<void> add_diversion(pool::PoolSnapshot& snapshot,

@@ -557,6 +557,12 @@ base::Result<void> ServerKeeper::open_logs(const std::string& shard) {
   return {};
 }
 
+void ServerKeeper::succeed(const ServerKeeper& other) {
+  if (deletes_ != nullptr && other.deletes_ != nullptr) {
+    deletes_->succeed(*other.deletes_);
+  }
+}
+
 void ServerKeeper::close_logs() {
   deletes_.reset();
   if (std::exchange(awaits_replay_, false)) {

@@ -93,6 +93,8 @@ class ServerKeeper {
   /// Makes the server a shard's primary, which has logs if the pool needs them. `shard` is the
   /// shard's lasting name, or is empty. It fails only for a pool with a `delete_log`.
   base::Result<void> open_logs(const std::string& shard);
+  /// `other` had the server's name at another address before a reload. Call it after open_logs().
+  void succeed(const ServerKeeper& other);
   /// Makes it a replica.
   void close_logs();
   /// These return null if the server has no such logs.

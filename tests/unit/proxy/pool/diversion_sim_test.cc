@@ -215,25 +215,27 @@ class Fleet {
 
   void check(Proxy& proxy, std::uint32_t server) {
     const bool is_refused = servers_.at(server).reach == Reach::Refuses;
-    send(proxy, server, [](Server&) {}, [this, &proxy, server, is_refused](bool is_well) {
-      Watch& kept = proxy.watches[server];
-      kept.failed_checks = is_well ? 0 : kept.failed_checks + 1;
-      const bool is_doubted = without_ != Without::Doubt && !is_well &&
-                              (kept.is_doubted || is_refused || kept.failed_checks > 1);
-      if (std::exchange(kept.is_doubted, is_doubted) != is_doubted) {
-        kept.doubted_until = now_ + settle_time(options_);
-        publish(proxy);
-      }
-      const ServerWatch::Change change = kept.watch.on_checked(is_well, now_);
-      if (change == ServerWatch::Change::Fallen) {
-        publish(proxy);
-      } else if (change == ServerWatch::Change::Ready ||
-                 (is_in(kept) && !proxy.logs.at(server).missed.empty())) {
-        replay(proxy, server);
-      }
-      at(proxy, kept.watch.next_check(now_).value_or(now_),
-         [this, &proxy, server] { check(proxy, server); });
-    });
+    send(
+        proxy, server, [](Server&) {},
+        [this, &proxy, server, is_refused](bool is_well) {
+          Watch& kept = proxy.watches[server];
+          kept.failed_checks = is_well ? 0 : kept.failed_checks + 1;
+          const bool is_doubted = without_ != Without::Doubt && !is_well &&
+                                  (kept.is_doubted || is_refused || kept.failed_checks > 1);
+          if (std::exchange(kept.is_doubted, is_doubted) != is_doubted) {
+            kept.doubted_until = now_ + settle_time(options_);
+            publish(proxy);
+          }
+          const ServerWatch::Change change = kept.watch.on_checked(is_well, now_);
+          if (change == ServerWatch::Change::Fallen) {
+            publish(proxy);
+          } else if (change == ServerWatch::Change::Ready ||
+                     (is_in(kept) && !proxy.logs.at(server).missed.empty())) {
+            replay(proxy, server);
+          }
+          at(proxy, kept.watch.next_check(now_).value_or(now_),
+             [this, &proxy, server] { check(proxy, server); });
+        });
   }
 
   static bool is_in(const Watch& kept) { return kept.watch.state() == ServerWatch::State::In; }
@@ -324,8 +326,8 @@ class Fleet {
   }
 
   void sweep(Proxy& proxy) {
-    const bool is_last_pass = proxy.diversion == nullptr ||
-                              std::ranges::count(proxy.diversion->is_unsettled, true) == 0;
+    const bool is_last_pass =
+        proxy.diversion == nullptr || std::ranges::count(proxy.diversion->is_unsettled, true) == 0;
     for (std::uint32_t server = 0; server < kServers; ++server) {
       Logs& logs = proxy.logs.at(server);
       bool has_kept = false;
@@ -344,7 +346,8 @@ class Fleet {
       if (is_absent(proxy, server)) {
         continue;
       }
-      for (const std::string& key : is_last_pass ? std::exchange(logs.in_gutter, {}) : logs.in_gutter) {
+      for (const std::string& key :
+           is_last_pass ? std::exchange(logs.in_gutter, {}) : logs.in_gutter) {
         if (without_ != Without::DeleteOnSubstitute) {
           servers_.at(kGutter).values.erase(key);
         }
@@ -447,13 +450,15 @@ class Fleet {
         continue;
       }
       ++made->open;
-      send(proxy, copy == kNoServer ? kGutter : copy, [key](Server& server) { server.values.erase(key); },
-           [this, &proxy, copy, made](bool has_run) {
-             if (copy != kNoServer) {
-               note_outcome(proxy, copy, has_run, &made->key);
-             }
-             end_part(made, true);
-           });
+      send(
+          proxy, copy == kNoServer ? kGutter : copy,
+          [key](Server& server) { server.values.erase(key); },
+          [this, &proxy, copy, made](bool has_run) {
+            if (copy != kNoServer) {
+              note_outcome(proxy, copy, has_run, &made->key);
+            }
+            end_part(made, true);
+          });
     }
     send_main(proxy, treatment, made, true, [made](Server& server) {
       if (made->version == 0) {
