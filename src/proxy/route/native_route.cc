@@ -57,7 +57,7 @@ bool NativeRoute::refuse_for(Call& call, const request::RedisCommandOrBlock& ask
   return true;
 }
 
-bool NativeRoute::refuses_pin(Call& call, const redis::Request& request, call::PinUse use) {
+bool NativeRoute::refuses_pin(Call& call, const redis::Request& request, call::PinUse use) const {
   const RequestTraits refused = traits_of(request, use) & refused_;
   return refused != 0 && refuse_for(call, request::RedisCommandOrBlock(request),
                                     refusal_text(row(), request.command.name, refused));

@@ -141,7 +141,7 @@ class NativeRoute : public RoutingTarget {
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
 
   /// Like refuses(), for the request with which a session asks for a pin.
-  bool refuses_pin(call::Call& call, const redis::Request& request, call::PinUse use);
+  bool refuses_pin(call::Call& call, const redis::Request& request, call::PinUse use) const;
   /// Answers `call` with `error`, unless that is empty. Returns whether it has.
   static bool refuse_for(call::Call& call, const request::RedisCommandOrBlock& ask,
                          std::string_view error);

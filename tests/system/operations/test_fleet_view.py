@@ -98,7 +98,8 @@ def test_a_strict_check_passes_if_no_key_leaves_a_server_that_stays(tmp_path, ch
 
 def test_a_new_hash_route_is_not_taken_for_the_one_after_it(tmp_path):
     def text(*orders):
-        routes = [{"listen": "127.0.0.1:%d" % (22200 + len(order)), "default": {"hash": {"children": list(order)}}} for order in orders]
+        routes = [{"name": order, "listen": "127.0.0.1:%d" % (22200 + len(order)), "default": {"hash": {"children": list(order)}}}
+                  for order in orders]
         pools = "".join("%s: {protocol: memcache, servers: ['%s']}\n" % pair for pair in zip("abc", (A, B, C)))
         return "kvferry: {routes: %s}\n" % json.dumps(routes) + pools
 

@@ -4,6 +4,7 @@ import hashlib
 
 import pytest
 
+from support import redis_route_files
 from support.process import wait_for
 from support.redis import ReplyError, value_of
 from support.routed_servers import contents, pipeline, send_all, wait_blocked, wait_equal
@@ -212,3 +213,18 @@ def test_a_mirror_deletes_the_keys_of_a_write_that_it_cannot_run(redis_route):
     assert pipeline(routed.client, "SET sorted old", "RPUSH l 1", "SORT l BY w* STORE sorted")[-1] == 1
     wait_for(lambda: contents(routed.direct("b")) == {"l": [b"1"]}, 5, "the mirror has no outdated key")
     assert "route refuses" in str(routed.client.value("FLUSHDB"))
+
+
+@pytest.mark.parametrize("nested", ["{allsync: {children: [b, sharded]}}",
+                                    "{migrate: {from: {allfirst: {children: [b, sharded]}}, to: b, start: 4000000000}}"])
+@pytest.mark.parametrize("second", ["SET {%s}other 1", "PUBLISH {%s}news 1"])
+def test_a_transaction_that_a_nested_replica_would_refuse_runs_nowhere(kvferry, redis_server, redis_wire, nested, second):
+    servers = [redis_server() for _ in range(4)]
+    text = redis_route_files.config("default: {allsync: {children: [a, %s]}}" % nested,
+                                    a=servers[:1], b=servers[1:2], sharded=servers[2:])
+    client = redis_wire(kvferry(text.replace("sharded: {", "sharded: {hash: murmur, hash_tag: '{}', ")).port())
+    direct = [redis_wire(server.port) for server in servers]
+    ran = {tag: isinstance(pipeline(client, "MULTI", "SET {a}%s 1" % tag, second % tag, "EXEC")[-1], list) for tag in "abcdefgh"}
+    assert ran["a"] and not all(ran.values())
+    for tag, has_run in ran.items():
+        wait_for(lambda tag=tag, copies=3 * has_run: sum(each.value("EXISTS", "{a}" + tag) for each in direct) == copies, 10, tag)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_errors.h"
@@ -113,9 +114,9 @@ std::string_view KeyPlacer::join(const Request& request, call::BlockPlace& place
   const auto fits = [&](std::string_view key) {
     const std::uint32_t shard = this->place(key);
     const std::uint64_t slot = group_of(key, shard);
-    if (!place.is_known) {
-      place = {
-          .is_known = true, .is_sole_server = place.is_sole_server, .shard = shard, .slot = slot};
+    if (!std::exchange(place.is_known, true)) {
+      place.shard = shard;
+      place.slot = slot;
     }
     return place.slot == slot;
   };

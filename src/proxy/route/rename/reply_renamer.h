@@ -64,8 +64,8 @@ class ReplyRenamer {
   };
   /// An aggregate that has begun.
   struct Level {
-    Role role;
-    std::int64_t size;
+    Role role = Role::Data;
+    std::int64_t size = 0;
     std::int64_t next = 0;
   };
   enum class Step : std::uint8_t { Between, Header, Value, Rest };

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
-#include <vector>
+#include <map>
+#include <span>
 
 #include "core/call/server_errors.h"
-#include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/request/each_request.h"
 #include "core/request/key_effect.h"
@@ -32,27 +32,8 @@ bool has_first_decided(RouteRun& run) {
          (reply.failure() ? is_final_error(reply) : !call::is_server_closed_error(reply.bytes()));
 }
 
-/// Returns the error of `target` for a script that declares all keys of `block`.
-std::string explain_keys_of(const redis::Block& block, call::Target& target) {
-  std::vector<std::string_view> words = {"EVAL", "", ""};
-  redis::KeyPlaces keys;
-  redis::for_each_request(block, [&](const redis::Request& request) {
-    redis::find_keys(request.command, request.args, keys);
-    for (const redis::KeyPlace& key : keys.all()) {
-      words.push_back(request.args[key.index]);
-    }
-    return true;
-  });
-  const std::string count = std::to_string(words.size() - 3);
-  words[2] = count;
-  request::RouteCommand script;
-  script.assign(words, RedisCommandOrBlock(block).session());
-  const redis::Request* const request = script.ask().request;
-  return request == nullptr || count == "0" ? std::string() : target.explain(*request).error;
-}
-
-/// join() is the cheaper question, but reaches only the first child of a nested route, and is
-/// stricter than needed for a command that is outside a transaction and does not name all its keys.
+/// join() is the cheaper question, but knows nothing of effects, and is stricter than needed for a
+/// command that is outside a transaction and does not name all its keys.
 std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock& ask,
                              RequestTraits traits) {
   const bool needs_explain = child.takes_holds || ask.command().key_rule == redis::KeyRule::None ||
@@ -60,7 +41,8 @@ std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock&
   if (!child.serves_redis() || (ask.request != nullptr && needs_explain)) {
     return child.serves_redis() ? child.target->explain(*ask.request).error : std::string();
   }
-  call::BlockPlace place;
+  std::map<const void*, call::BlockPlace> replicas;
+  call::BlockPlace place{.replicas = &replicas};
   std::string error;
   request::for_each_request(ask, [&](const redis::Request& request) {
     error = child.target->join(request, place);
@@ -69,9 +51,7 @@ std::string find_child_error(const RouteChild& child, const RedisCommandOrBlock&
     }
     return error.empty();
   });
-  return error.empty() && child.takes_holds && ask.block != nullptr
-             ? explain_keys_of(*ask.block, *child.target)
-             : error;
+  return error;
 }
 
 /// Returns whether a child's `reply` to a Redis write says only that its data differs from the
@@ -137,6 +117,22 @@ call::Explanation ReplicatingRoute::explain(const redis::Request& request) {
     told.error = find_obstacle(RedisCommandOrBlock(request), traits_of(request), skips_mirror);
   }
   return told;
+}
+
+/// A mirror that cannot run a transaction deletes its keys, so it has no say.
+std::string_view ReplicatingRoute::join(const redis::Request& request, call::BlockPlace& place) {
+  std::string_view error = NativeRoute::join(request, place);
+  if (place.replicas == nullptr || replication_.is_mirror) {
+    return error;
+  }
+  for (const RouteChild& child : std::span(children()).subspan(1)) {
+    if (error.empty() && child.serves_redis()) {
+      call::BlockPlace& own = (*place.replicas)[&child];
+      own.replicas = place.replicas;
+      error = child.target->join(request, own);
+    }
+  }
+  return error;
 }
 
 call::RedisPinPtr ReplicatingRoute::pin(call::Call& call, const redis::Request& request,

@@ -50,6 +50,7 @@ class ReplicatingRoute : public WaitingRoute {
   ReplicatingRoute(const RouteSetup& setup, Replication replication);
 
   call::Explanation explain(const redis::Request& request) final;
+  std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
 
  protected:

@@ -42,7 +42,7 @@ config::PoolList pools_behind(const config::PoolGraph& graph, const config::Mode
 }
 
 front::ScriptChecker script_checker_of(const ListenerPlan& listener, const config::PoolList& pools,
-                                       const ring::NodeConfig* node) {
+                                       bool converges) {
   const auto has_redis_servers = [](const PoolConfig* pool) {
     return pool->is_redis() && pool->has_servers();
   };
@@ -50,8 +50,8 @@ front::ScriptChecker script_checker_of(const ListenerPlan& listener, const confi
     return front::ScriptChecker::Store;
   }
   // Only such a ring knows the script of an EVALSHA, and a route may change the names of keys.
-  return listener.service.resp.is_ring && node->convergence.is_on ? front::ScriptChecker::Script
-                                                                  : front::ScriptChecker::Nobody;
+  return listener.service.resp.is_ring && converges ? front::ScriptChecker::Script
+                                                    : front::ScriptChecker::Nobody;
 }
 
 /// `shares_data` is true if Redis clients use a pool that is also behind `listener`.
@@ -118,12 +118,13 @@ void describe_access(const config::Model& model, const ring::NodeConfig* node,
   const auto is_shared = [&](const PoolConfig* pool) {
     return of_redis_clients.contains(reach_name(*pool));
   };
+  const bool converges = node != nullptr && node->convergence.is_on;
   bool is_uniform = true;
   for (std::size_t i = 0; i < listeners.size(); ++i) {
     front::RespOptions& resp = listeners[i].service.resp;
     resp.is_on_ring_node = node != nullptr;
-    resp.ignores_refused_select = resp.is_ring && !node->convergence.is_on;
-    resp.script_checker = script_checker_of(listeners[i], behind[i], node);
+    resp.ignores_refused_select = resp.is_ring && !converges;
+    resp.script_checker = script_checker_of(listeners[i], behind[i], converges);
     describe_entrance(listeners[i], std::ranges::any_of(behind[i], is_shared));
     is_uniform = is_uniform && listeners[i].service.entrance == listeners[0].service.entrance;
   }
