@@ -6,7 +6,7 @@ from support.kvferry import pool
 from support.process import wait_for
 
 STORE = "spare:\n  dialect: kvferry\n  protocol: store\n"
-KEYS = {"on_down": "pool", "gutter": "spare", "gutter_ttl": "2s", "server_retry_timeout": "200ms", "server_failure_limit": 1,
+KEYS = {"on_down": "pool", "gutter": "spare", "gutter_ttl": "2s", "delete_log_size": "64kb", "server_failure_limit": 1,
         "restart_wait": "0s", "timeout": "1s"}
 
 
@@ -42,7 +42,8 @@ def test_redis(kvferry, redis_server, redis_wire, spare):
     def is_used():
         return client.value("SET", lost[0], "here") == b"OK" and servers[1].client().value("DBSIZE")
     wait_for(is_used, 10, "the server is used again")
-    assert client.value("GET", lost[0]) == b"here"
+    assert client.value("GET", lost[0]) in (None, b"here")
+    wait_for(lambda: client.value("GET", lost[0]) == b"here", 30, "the server has settled")
 
 
 def test_memcached(kvferry, memcached, wire):

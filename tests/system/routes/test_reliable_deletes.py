@@ -171,9 +171,9 @@ def test_deletes_that_were_routed_elsewhere_reach_their_server(proxy, server, me
     expect_clean_return(proxy.port, FEW)
 
 
-@pytest.mark.parametrize("on_down", ["keep", "next"])
-def test_a_server_returns_while_deletes_keep_coming(proxy, server, memcached, on_down):
-    proxy.configure([server, memcached()], on_down=on_down, delete_log_size="1gb").start()
+@pytest.mark.parametrize("on_down, size", [("keep", "1gb"), ("next", "16mb")])
+def test_a_server_returns_while_deletes_keep_coming(proxy, server, memcached, on_down, size):
+    proxy.configure([server, memcached()], on_down=on_down, delete_log_size=size).start()
     miss_deletes(proxy.port, server, FEW)
     with Traffic(*[lambda _: delete(proxy.port, MANY[-1000:])] * 2):
         server.start()

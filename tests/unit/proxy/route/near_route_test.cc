@@ -23,6 +23,7 @@ class NearCopiesTest : public testing::Test {
   }
   static NearItem item(std::string_view value) { return {.value = value, .client_flags = 7}; }
 
+  base::MemoryBudget budget_{0};
   store::Store store_{store::StoreConfig{}};
   local::NearStores stores_{store::kItemBytesMaxDefault};
   local::StoreTarget clock_{store_, budget_, local::StoreTargetOptions{.near_stores = &stores_}};
