@@ -8,7 +8,7 @@ _kvferry() {
   ((COMP_CWORD < 3)) || action=${COMP_WORDS[2]}
 
   case $command:$action in
-    check:*) options='--json --strict --arg' ;;
+    check:*) options='--json --strict --against --arg' ;;
     config:) words='show convert keys' options='' ;;
     config:*) options='-c' ;;
     copy:*)

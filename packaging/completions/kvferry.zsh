@@ -45,7 +45,7 @@ _kvferry_command() {
   case $words[1] in
     check)
       _arguments '--json[print JSON]' '--strict[fail if a secret or script is missing]' '--arg[argument of Lua files]:text:' \
-        '*:file:_files'
+        '--against[the running configuration, to compare placements]:file:_files' '*:file:_files'
       ;;
     config) _arguments '1:action:(show convert keys)' '*-c[configuration]:file:_files' ;;
     copy)

@@ -67,7 +67,7 @@ constexpr auto kProcessMetrics = metric_table<ProcessState>(
         {field<&ProcessState::config_digest>, "config_digest"},
         {[](const ProcessState& p) { return admin::info_value({p.config_digest}); }, "",
          "kvferry_config_info",
-         "Always 1; `digest` covers the running configuration, without its secrets", "digest"},
+         "Always 1; `digest` covers the running configuration, without passwords", "digest"},
         {field<&ProcessState::reloads_ok>, "reloads_ok", "kvferry_reloads_total",
          "`ok` and `failed` reloads", "result=ok"},
         {field<&ProcessState::reloads_failed>, "reloads_failed", "kvferry_reloads_total", "",

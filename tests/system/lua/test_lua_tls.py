@@ -121,7 +121,7 @@ def test_a_backend_in_clear_is_badvalidate(memcached, scripted):
     with Wire(server.port()) as watcher, Wire(server.port()) as client:
         assert_serves(client)
         watcher.ask(b"watch proxyevents\r\n", b"OK\r\n")
-        server.reload(script(backend.port, fields="tls = true, failurelimit = 0"))
+        assert server.reload_and_wait(script(backend.port, fields="tls = true, failurelimit = 0"))
         wait_for(lambda: b"error=badvalidate" in watcher.receive_line(), 10, "the failure is told of")
         client.ask(b"get k\r\n", b"SERVER_ERROR backend failure\r\n")
 

@@ -187,8 +187,8 @@ def test_a_reload_warns_only_if_keys_leave_a_server_that_stays(kvferry):
 def test_one_server_among_a_thousand_makes_a_difference(tmp_path, distribution):
     servers = ["127.77.%d.%d:11311 s%d" % (number // 250, 1 + number % 250, number) for number in range(1000)]
     keys = "hash: xxh3, distribution: " + distribution
-    assert check(tmp_path, yaml_pool(servers, keys), yaml_pool([*servers[1:], "127.77.9.1:11311 s0"], keys), "--strict").returncode == 0
-    assert check(tmp_path, yaml_pool(servers, keys), yaml_pool([*servers[1:], "127.77.0.1:11311 t0"], keys), "--strict").returncode == 1
+    for first, status in (("127.77.9.1:11311 s0", 0), ("127.77.0.1:11311 t0", 1)):
+        assert check(tmp_path, yaml_pool(servers, keys), yaml_pool([*servers[1:], first], keys), "--strict").returncode == status
 
 
 def test_the_digests_follow_the_configuration_and_the_placement(kvferry):
@@ -205,7 +205,8 @@ def test_the_digests_follow_the_configuration_and_the_placement(kvferry):
 
 def test_an_ejection_leaves_the_digests_alone(kvferry, memcached):
     failing = memcached()
-    proxy = Proxy(kvferry, pool("main", [memcached().address + " a", failing.address + " b"], on_down="rehash", check_interval="50ms"))
+    servers = [memcached().address + " a", failing.address + " b"]
+    proxy = Proxy(kvferry, pool("main", servers, on_down="rehash", check_interval="50ms"))
     before = proxy.digests()
     failing.kill()
     proxy.admin.wait_state("b", "ejected")
@@ -224,7 +225,8 @@ def test_a_group_has_the_placement_of_its_primary(kvferry, redis_server):
 def test_no_secret_of_a_file_changes_the_digest(kvferry):
     def files(secret: str):
         hashed = hashlib.sha256(secret.encode()).hexdigest()
-        return (pool("main", NAMED, protocol="redis", server_auth=secret, server_credentials="[{match: a, password: %s}]" % secret),
+        return (pool("main", NAMED, protocol="redis", server_auth=secret,
+                     server_credentials="[{match: a, password: %s}]" % secret),
                 "  users: ['user default off', 'user app on >%s ~* +@all', 'user ops on #%s ~* +@all']\n" % (secret, hashed))
 
     proxy = Proxy(kvferry, *files("first-secret"))
@@ -239,7 +241,8 @@ def test_scripts_have_digests_without_their_secrets_and_warn(kvferry, tmp_path):
 
     def text(secret="first", servers=(A, B), ttl=60):
         return ('local part = "%s" -- It was %s.\n' % (secret, secret)
-                + 'pools{ data = { protocol = "redis", backends = { "%s" }, backend_options = { password = part .. "x" } } }\n' % D
+                + 'pools{ data = { protocol = "redis", backends = { "%s" },\n' % D
+                + '  backend_options = { password = part .. "x" } } }\n'
                 + lua_pool(servers, route='route_ttl{ child = "main", ttl = %d }' % ttl))
 
     def reload(**changes):

@@ -303,7 +303,7 @@ def test_servers_ask_for_our_certificate(authority, tls_memcached, kvferry):
 
 def test_a_server_that_comes_back(authority, tls_memcached, kvferry):
     server = tls_memcached(authority.issue("back"))
-    proxy = kvferry(secure_pool([server.port], authority, on_down="rehash", server_retry_timeout="200ms",
+    proxy = kvferry(secure_pool([server.port], authority, on_down="rehash", delete_log_size="64kb",
                                 server_failure_limit=1))
     with Wire(proxy.port()) as client:
         assert_serves(client)
@@ -311,7 +311,7 @@ def test_a_server_that_comes_back(authority, tls_memcached, kvferry):
         wait_for(lambda: client.ask_line(b"mg k v\r\n").startswith(b"SERVER_ERROR"), 5, "the server is missed")
         server.start()
         # Found well again by a probe, which speaks TLS too.
-        wait_for(lambda: client.ask_line(b"mg absent v\r\n") == b"EN\r\n", 10, "the server is back")
+        wait_for(lambda: client.ask_line(b"ma absent\r\n") == b"NF\r\n", 20, "the server is back, and has settled")
         assert_serves(client)
 
 

@@ -42,20 +42,22 @@ def test_keys_of_a_server_that_is_down_go_to_the_next(kvferry, three, redis_wire
     assert after[0] | after[1] == {name.encode() for name in NAMES}
     three[1].thaw()
     proxy.wait_log("backend is back", 20)
-    # It has what it had: the values of before. That is what on_return is for.
-    wait_for(lambda: b"old" in client.value("MGET", *NAMES), 20, "the server is used again")
+    wait_for(lambda: None in client.value("MGET", *NAMES), 20, "the server is used again")
+    assert set(client.value("MGET", *NAMES)) == {None, b"new"} and not keys_on(three[1])
     client.expect_in_step()
 
 
 def test_a_server_is_emptied_before_it_is_used_again(kvferry, three, redis_wire):
-    proxy = kvferry(redis_pool(three, on_down="rehash", on_return="flush", databases=2))
+    proxy = kvferry(redis_pool(three, on_return="flush", databases=2))
     client = redis_wire(proxy.port())
     fill(client)
     with three[1].client() as direct:
         assert direct.value("SELECT", 1) == b"OK" and direct.value("SET", "a", "1") == b"OK"
         assert direct.value("SELECT", 2) == b"OK" and direct.value("SET", "not ours", "1") == b"OK"
+    own = min(keys_on(three[1]))
     three[1].freeze()
     proxy.wait_log("backend ejected", 20)
+    assert client.command("SET", own, "missed").startswith(b"-")
     three[1].thaw()
     proxy.wait_log("backend is back", 20)
     with three[1].client() as direct:

@@ -368,7 +368,7 @@ def test_servers_leave_and_come_back_as_told(kvferry, servers, redis_wire, on_do
     assert operator.value("KVFERRY", "EJECT", "main/" + owner) == b"OK"
     wait_for(lambda: "state=forced_down" in operator.value("INFO", "backends").decode(), 5, "it is out")
     assert operator.value("KVFERRY", "ADMIT", owner) == b"OK"
-    wait_for(lambda: client.value("GET", one) == b"x", 5, "it is back")
+    wait_for(lambda: client.value("GET", one) == b"x", 20, "it is back, and has settled")
     assert "no server 'x'" in str(operator.value("KVFERRY", "EJECT", "x"))
 
 

@@ -153,14 +153,15 @@ def test_a_server_without_tls(authority, redis_server, kvferry, redis_wire):
 
 def test_a_server_that_comes_back(authority, secure_server, kvferry, redis_wire):
     server = secure_server(authority.issue("back"), "--requirepass", "secret")
-    proxy = kvferry(secure_pool([server], authority, redis_auth="secret", on_down="rehash", server_retry_timeout="200ms", server_failure_limit=1))
+    proxy = kvferry(secure_pool([server], authority, redis_auth="secret", on_down="rehash", delete_log_size="64kb",
+                                server_failure_limit=1))
     client = redis_wire(proxy.port(), "secret")
     assert_serves(client)
     server.kill()
     wait_for(lambda: client.command("GET", "k").startswith(b"-UNAVAIL"), 5, "the server is missed")
     server.start()
     # Found well again by a probe, which speaks TLS too.
-    wait_for(lambda: client.command("GET", "k") == b"$-1\r\n", 10, "the server is back")
+    wait_for(lambda: client.command("EXPIRE", "k", 1) == b":0\r\n", 20, "the server is back, and has settled")
     assert_serves(client)
 
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <random>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -163,7 +164,10 @@ class Fleet {
     if (lag >= 0) {
       cut(2, begin + lag);
     } else if (length > 2000) {
-      after(begin + draw(0, 700), [this] { crash(proxies_.at(random_() % kProxies)); });
+      // Each proxy runs again in time to notice the outage.
+      for (Proxy& proxy : std::span(proxies_).first(static_cast<std::size_t>(draw(1, 3)))) {
+        after(begin + draw(0, length - 1300), [this, &proxy] { crash(proxy); });
+      }
     }
     // One proxy has no clients during the outage, so only its checks can notice it.
     after(begin, [this] { idle_proxy_ = random_() % kProxies; });
@@ -363,8 +367,8 @@ class Fleet {
       after(1, [this, key] { request(key); });
       return;
     }
-    const int kind = draw(0, 9);
-    if (kind < 8) {
+    // Some keys are written so rarely that only one proxy remembers them in an outage.
+    if (draw(0, key.back() < '3' ? 49 : 4) != 0) {
       read(proxy, made);
     } else {
       made->version = draw(0, 4) == 0 ? 0 : ++last_version_;
