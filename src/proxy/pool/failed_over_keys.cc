@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/check.h"
 #include "proxy/pool/diversion.h"
 
 namespace kvferry::pool {
@@ -14,9 +15,10 @@ void FailedOverKeys::add(const PoolSnapshot& owner, const backend::KeyUse& use,
     return;
   }
   std::uint64_t unused_random_state = 1;
-  const std::uint32_t server =
-      (owner.diversion != nullptr ? owner.diversion->home : owner.placement)
-          ->select(name, unused_random_state);
+  const placement::Placement* const homes =
+      owner.diversion != nullptr ? owner.diversion->home.get() : owner.placement.get();
+  KVF_CHECK(homes != nullptr);
+  const std::uint32_t server = homes->select(name, unused_random_state);
   if (server == placement::kNoServer) {
     return;
   }
