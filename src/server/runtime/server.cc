@@ -430,6 +430,16 @@ base::Result<void> Server::load_and_apply() {
   return apply(std::move(next).value());
 }
 
+void Server::limit_clients(const Configuration& next) {
+  const DescriptorPlan descriptors = plan_descriptors(next, workers_.count(), options_.clients_max);
+  warn_of_shortage(descriptors, log());
+  // A limit from CONFIG SET maxclients stays in force unless the reserve changes.
+  if (descriptors.clients_max !=
+      plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max) {
+    client_limit_.set_max(descriptors.clients_max);
+  }
+}
+
 /// Every step that can fail comes before the first that affects a request, so after an error the
 /// workers still serve the running configuration.
 base::Result<void> Server::apply(Configuration next) {
@@ -471,13 +481,7 @@ base::Result<void> Server::apply(Configuration next) {
 
   // Nothing can fail from here on.
   view_.on_configuration(next);
-  const DescriptorPlan descriptors = plan_descriptors(next, workers_.count(), options_.clients_max);
-  warn_of_shortage(descriptors, log());
-  // A limit from CONFIG SET maxclients stays in force unless the reserve changes.
-  if (descriptors.clients_max !=
-      plan_descriptors(running_, workers_.count(), options_.clients_max).clients_max) {
-    client_limit_.set_max(descriptors.clients_max);
-  }
+  limit_clients(next);
   const auto pause = plans_.has_sent_first_plan()
                          ? pause_for_move(config(), next.model, workers_, log())
                          : nullptr;

@@ -156,6 +156,7 @@ class Server {
   base::Result<void> open_nutcracker_stats();
   base::Result<void> load_and_apply();
   base::Result<void> apply(Configuration next);
+  void limit_clients(const Configuration& next);
   std::string reload();
   base::Result<void> reload_configuration();
   base::Result<void> reload_secrets();

@@ -27,6 +27,11 @@ call::ReplyPart with_bytes(call::ReplyPart part, std::string_view bytes) {
   return part;
 }
 
+void count_error_reply(const call::ReplyPart& part, ServiceStats& stats) {
+  stats.forward_errors.add(part.failure ? 1 : 0);
+  stats.resp.errors.add(part.is_first ? part.bytes : "-ERR");
+}
+
 }  // namespace
 
 using call::Call;
@@ -390,8 +395,7 @@ Flow RespClient::on_reply(Call& call, const call::ReplyPart& part) {
       return session_.replies_.take(call, unsent);
     }
     counts.failed.add(1);
-    stats().forward_errors.add(part.failure ? 1 : 0);
-    stats().resp.errors.add(part.is_first ? part.bytes : "-ERR");
+    count_error_reply(part, stats());
     if (const auto refusal = redis::store_refusal_in(part.bytes)) {
       warn_once(*refusal);
     }
