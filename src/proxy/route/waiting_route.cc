@@ -48,6 +48,10 @@ void RouteRun::start(Call& call, std::size_t value_bytes, const request::RedisSe
   if (call.shared_request != nullptr) {
     request_.keep();  // A script among the children could edit the request that this one borrows.
   }
+  if (const ClientOrder* const keeper = route_.setup().order;
+      keeper != nullptr && keeper->lag_mark() != nullptr) [[unlikely]] {
+    lag_mark_ = *keeper->lag_mark();
+  }
   context_.begin(call, session);
   route_.host().hold();
   keep(value_bytes_, call.held_bytes == 0 ? value_bytes : 0);  // Or an earlier route counts it.
@@ -226,6 +230,7 @@ void RouteRun::free() {
   context_.reset();
   request_.reset();
   lagging_.reset();
+  lag_mark_.reset();
   holds_until_settled_ = false;
   end_hold();
   if (const std::shared_ptr<ChildPins> pins = std::move(pins_)) [[unlikely]] {

@@ -129,6 +129,7 @@ class RouteRun final : private ContextHost {
   std::shared_ptr<ChildPins> pins_;
   ClientOrder::Hold hold_;
   ClientOrder::Hold lagging_;
+  ClientOrder::LagMark lag_mark_;
   bool holds_until_settled_ = false;
   // The host accounts for the request's value and for the replies.
   std::size_t value_bytes_ = 0;

@@ -1,6 +1,7 @@
 """A route that replicates keeps equal children equal, and answers as its first child does."""
 
 import hashlib
+import time
 
 import pytest
 
@@ -228,3 +229,16 @@ def test_a_transaction_that_a_nested_replica_would_refuse_runs_nowhere(kvferry, 
     assert ran["a"] and not all(ran.values())
     for tag, has_run in ran.items():
         wait_for(lambda tag=tag, copies=3 * has_run: sum(each.value("EXISTS", "{a}" + tag) for each in direct) == copies, 10, tag)
+
+
+@pytest.mark.parametrize("cold", ["{allfirst: {children: [a, b]}}", "{split: {child_a: a, child_b: b}}",
+                                  "{ttl: {child: {allfastest: {children: [a, b]}}, ttl: 600, mode: max}}"])
+def test_a_write_waits_for_the_fill_that_a_lagging_replica_lacks(redis_route, cold):
+    routed = redis_route("{warmup: {cold: %s, warm: c}}" % cold)
+    routed.direct("c").value("RPUSH", "list", "old")
+    routed.direct("b").value("CLIENT", "PAUSE", 600_000, "WRITE")
+    begun = time.monotonic()
+    assert [routed.client.value("LRANGE", "list", 0, -1) for _ in range(2)] == [[b"old"]] * 2
+    assert routed.connect(version=3).value("DEL", "list") == 1
+    assert time.monotonic() - begun > 0.9
+    routed.direct("b").value("CLIENT", "UNPAUSE")

@@ -92,6 +92,13 @@ class ClientOrder {
   /// database or has another version waits until all such holds of the client have ended.
   Hold hold_lagging(call::ClientId client, resp::Version version);
 
+  /// A route that gets a request while a mark is set shares that mark until all its children have
+  /// answered. The sender can thus tell that a request lags although it has its reply.
+  using LagMark = std::shared_ptr<const bool>;
+  const LagMark* lag_mark() const { return lag_mark_; }
+  /// Returns the earlier mark. Either may be null.
+  const LagMark* set_lag_mark(const LagMark* mark) { return std::exchange(lag_mark_, mark); }
+
   /// Sends the requests whose turn has come. The event loop calls this.
   void send_due();
 
@@ -165,6 +172,7 @@ class ClientOrder {
   net::Loop& loop_;
   base::MemoryBudget& budget_;
   Passing* passing_ = nullptr;
+  const LagMark* lag_mark_ = nullptr;
   std::size_t lined_up_ = 0;               // The turns that stand in lines.
   std::vector<std::vector<Place*>> ends_;  // The last place of each line, by its hash.
   std::vector<Turn*> due_;                 // Waiting turns whose conflict may have ended.

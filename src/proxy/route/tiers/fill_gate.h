@@ -27,6 +27,7 @@ class FillGate {
   bool is_undisturbed() const noexcept;
   /// Fails unless is_undisturbed().
   bool try_begin_fill() noexcept;
+  bool has_fill() const noexcept { return filling_ != nullptr; }
   /// Returns whether a fill had begun.
   bool end_fill() noexcept;
 

@@ -49,10 +49,16 @@ void StepRun::send(std::size_t child, std::size_t slot, request::RouteRequest& r
   call::Call& call = make_call(slot, request);
   // What is copied between children must not come from a replica that lags.
   call.origin.needs_primary = origin_.needs_primary || setup().children.size() > 1;
+  ClientOrder* const order = lag_mark_ == nullptr ? nullptr : setup().order;
+  const ClientOrder::LagMark* const outer =
+      order == nullptr ? nullptr : order->set_lag_mark(&lag_mark_);
   if (const request::RouteCommand* const command = request.redis()) {
     command->ask().send(call, target);
   } else {
     target.send(call, request.wire());
+  }
+  if (order != nullptr) {
+    order->set_lag_mark(outer);
   }
 }
 
@@ -251,12 +257,16 @@ void StepRoute::begin(StepRun& run, call::Call& call, std::size_t request_bytes)
   run.awaited_ = 1;
   if (setup().order != nullptr) {
     run.hold_ = setup().order->hold(call.origin.client, Followers::None);
+    if (const ClientOrder::LagMark* const mark = setup().order->lag_mark()) {
+      run.lag_mark_ = *mark;
+    }
   }
   run.on_awaited();
 }
 
 void StepRoute::finish(StepRun& run) {
   run.hold_.reset();
+  run.lag_mark_.reset();
   run.pin_.reset();
   run.request_.reset();
   for (request::RouteReply& reply : run.replies_) {

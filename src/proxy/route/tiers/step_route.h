@@ -55,6 +55,11 @@ class StepRun : public call::ReplySink {
                   std::initializer_list<std::string_view> words) {
     send_words(child, slot, request::RouteCommand::Words(words.begin(), words.size()));
   }
+  /// The requests that the run sends carry this mark, unless it is null. At the start it is that of
+  /// the run's own request.
+  ClientOrder::LagMark& lag_mark() { return lag_mark_; }
+  /// Lets the client's later requests go. The run must send nothing afterwards.
+  void end_hold() { hold_.reset(); }
   /// Delays the next step.
   void sleep(base::Millis duration);
 
@@ -82,6 +87,7 @@ class StepRun : public call::ReplySink {
   RequestKeys keys_;
   std::deque<request::RouteReply> replies_;
   ClientOrder::Hold hold_;
+  ClientOrder::LagMark lag_mark_;
   std::size_t awaited_ = 0;  // The replies and timers before the next step.
   std::size_t kept_bytes_ = 0;
   net::Timer timer_;

@@ -12,6 +12,8 @@ namespace {
 
 /// The fill that a write waits for may belong to another worker, so the write polls.
 constexpr base::Millis kFillPollInterval{1};
+/// How long a replica that lacks a fill can delay the writes of that key.
+constexpr base::Millis kFillLagMax{1000};
 
 /// Recognizes the replies of RESTORE, SET NX, add and ms to a key that exists.
 bool is_refused_as_present(std::string_view reply) {
@@ -26,6 +28,9 @@ bool is_refused_as_present(std::string_view reply) {
 bool TierRun::step() {
   const Step current = next_ == nullptr ? &TierRun::start : std::exchange(next_, nullptr);
   (this->*current)();
+  if (next_ == nullptr && !lagging_fills_.empty()) {
+    next_ = &TierRun::end_lagging_fills;
+  }
   return next_ != nullptr;
 }
 
@@ -158,10 +163,18 @@ void TierRun::on_fetched() {
 }
 
 void TierRun::send_fills() {
+  // A write follows its own fill on the same connections, and would wait for itself.
+  const bool marks = !keys().has_written() && !is_move() && lag_mark() == nullptr;
+  if (marks) {
+    lag_mark() = fill_mark_;
+  }
   for (std::size_t key = 0; key < states_.size(); ++key) {
     if (states_[key].is_fetched) {
       fill_if_allowed(key);
     }
+  }
+  if (marks) {
+    lag_mark().reset();
   }
   // A write may have moved the key to the front after the miss there. The front is then read again.
   const bool may_have_moved =
@@ -184,11 +197,39 @@ void TierRun::fill_if_allowed(std::size_t key) {
   }
 }
 
+bool TierRun::end_fill(std::size_t key) {
+  FillGate& gate = states_[key].gate;
+  if (fill_mark_.use_count() == 1 || !gate.has_fill()) [[likely]] {
+    return gate.end_fill();
+  }
+  lagging_fills_.push_back(std::exchange(gate, FillGate(keys().hash(key), tiers_.tier())));
+  lags_since_ = setup().loop.now();
+  return true;
+}
+
+/// Another client's write reaches a replica on another connection, where it could overtake the
+/// fill.
+void TierRun::end_lagging_fills() {
+  end_hold();
+  if (fill_mark_.use_count() != 1 && setup().loop.now() - lags_since_ < kFillLagMax) {
+    sleep(kFillPollInterval);
+    next_ = &TierRun::end_lagging_fills;
+    return;
+  }
+  for (FillGate& gate : lagging_fills_) {
+    gate.end_fill();
+  }
+  lagging_fills_.clear();
+  if (fill_mark_.use_count() != 1) {
+    fill_mark_ = std::make_shared<const bool>();
+  }
+}
+
 void TierRun::on_filled() {
   bool is_in_both = false;
   for (std::size_t key = 0; key < states_.size(); ++key) {
     const request::RouteReply& status = reply(status_slot(key));
-    const bool has_filled = states_[key].gate.end_fill();
+    const bool has_filled = end_fill(key);
     const bool was_there = is_refused_as_present(status.bytes());
     if (has_filled && !status.is_ok() && !was_there) {
       failed_key_ = key;

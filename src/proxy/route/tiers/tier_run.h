@@ -121,8 +121,11 @@ class TierRun : public StepRun {
   void invalidate();
   void on_done();
   void on_fallen_back();
+  void end_lagging_fills();
 
   void fill_if_allowed(std::size_t key);
+  /// Returns whether `key` had a fill. One that a replica of the front still lacks stays open.
+  bool end_fill(std::size_t key);
   /// Updates the overlap of each key. Returns false, and sleeps, if one is still pending.
   bool compare_children();
   bool is_move() const { return options().moves && client() == tiers_.mover_client(); }
@@ -135,6 +138,9 @@ class TierRun : public StepRun {
   Step next_ = nullptr;
   Plan plan_;
   std::vector<KeyState> states_;
+  ClientOrder::LagMark fill_mark_ = std::make_shared<const bool>();
+  std::vector<FillGate> lagging_fills_;
+  base::SteadyTime lags_since_{};
   std::uint32_t tries_ = 0;
   bool skips_standbys_ = false;            // The write has gone to TierRoute::kUsualOwner.
   bool has_conflict_ = false;              // A write has prevented a fill of this attempt.
