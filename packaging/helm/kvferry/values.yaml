@@ -35,7 +35,7 @@ users: []
 extraEnv: []
 
 storage:
-  size: 8Gi  # Give it about four times the data.
+  size: 8Gi  # Give it about four times the data. Later, grow the claims themselves, and leave this value.
   className: ""
 
 clusterDomain: cluster.local

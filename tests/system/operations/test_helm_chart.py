@@ -11,7 +11,7 @@ import redis
 import yaml
 
 from support.helm_chart import CHART, EVERYTHING, Release, helm, render, tool
-from support.kvferry import program, run
+from support.kvferry import ROOT, program, run
 from support.pod_cluster import DOMAIN, WAIT_SECONDS, Cluster, status_of
 from support.process import wait_for
 from support.releases import OLD_BINARY
@@ -104,6 +104,10 @@ def test_an_api_server_accepts_an_installation_and_an_upgrade_keeps_the_authorit
     succeeds(api(*EVERYTHING, "memoryMiB=4096"))
     assert peer_files() == first
     assert "cannot change the replicas" in api(*EVERYTHING, "replicas=5").stderr
+    for change in ("storage.size=16Gi", "storage.className=fast"):
+        assert "cannot change the volumes" in api(*EVERYTHING, "memoryMiB=8192", change).stderr
+    assert "maxmemory 2048mb" in call_api("api/v1/namespaces/default/configmaps/ring")
+    succeeds(api(*EVERYTHING, "storage.size=8192Mi"))
     assert "schedule" in api(*EVERYTHING, "backup.schedules.nightly=never").stderr, "the server validates the objects"
     assert call_api(SECRETS + "/ring-peer-authority", "DELETE")
     assert "would split the ring" in api(*EVERYTHING).stderr
@@ -213,6 +217,8 @@ def test_with_client_tls_the_backup_job_and_prometheus_send_the_token_only_throu
     assert plain.child.wait(WAIT_SECONDS) != 0 and "--cacert" in plain.output()
 
     scrape, = objects["PodMonitor", "ring"]["spec"]["podMetricsEndpoints"]
+    job = next(rule["replacement"] for rule in scrape["relabelings"] if rule["targetLabel"] == "job")
+    assert re.fullmatch(re.search('up{job=~"(.*)"}', (ROOT / "monitoring/alerts.yml").read_text())[1], job)
     name, authority = scrape["tlsConfig"]["serverName"], scrape["tlsConfig"]["ca"]["secret"]
     assert "kvferry_uptime_seconds" in outside.run(
         "curl", "-fsS", "--cacert", tmp_path / authority["name"] / authority["key"], "--resolve", f"{name}:9115:{first.address}",

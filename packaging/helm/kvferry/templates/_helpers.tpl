@@ -36,6 +36,13 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Release.Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The value of a quantity. Kubernetes stores 1024Mi as 1Gi, and 1.5Gi as 1536Mi. */}}
+{{- define "kvferry.bytes" -}}
+{{- $units := dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $unit := regexFind "[a-zA-Z]+$" (toString .) }}
+{{- printf "%.0f" (mulf (trimSuffix $unit (toString .)) (get $units $unit | default 1)) }}
+{{- end }}
+
 {{- define "kvferry.containerSecurity" -}}
 runAsNonRoot: true
 readOnlyRootFilesystem: true

@@ -10,6 +10,8 @@ spec:
       {{- include "kvferry.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: admin
+      relabelings:  # The alert KvferryDown selects the jobs whose names contain kvferry.
+        - {targetLabel: job, replacement: kvferry/{{ .Release.Namespace }}/{{ .Release.Name }}}
       authorization:
         credentials: {name: {{ include "kvferry.passwordSecret" . }}, key: admin-token}
       {{- if .Values.tls.clients }}

@@ -2,6 +2,14 @@
 {{- if and $running (ne (int $running.spec.replicas) (int .Values.replicas)) (ne (int $running.spec.replicas) 0) }}
 {{- fail "the chart cannot change the replicas of a running ring; install a second release, and move the keys with kvferry copy" }}
 {{- end }}
+{{- /* Kubernetes would refuse this change only after Helm has given the pods their new settings. */}}
+{{- range dig "spec" "volumeClaimTemplates" list $running }}
+{{- $size := .spec.resources.requests.storage }}
+{{- $class := .spec.storageClassName | default "" }}
+{{- if or (ne (include "kvferry.bytes" $size) (include "kvferry.bytes" $.Values.storage.size)) (ne $class $.Values.storage.className) }}
+{{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet; keep storage.size=%s and storage.className=%q, and grow each claim with kubectl patch" $size $class) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
