@@ -20,11 +20,14 @@ from support.namespaces import Network
 COMMAND_SECONDS = 180
 SERVICE_ID = 999
 PATH = "/usr/local/bin:/usr/bin:/bin"
-# The host of a file `unreachable` is dead.
+# A host with a file `unreachable` is dead, unless that file has another error.
 SSH = """
-while [ $1 = -o ]; do shift 2; done
+while [[ $1 != root@* ]]; do shift; done
 host=${1#root@}; shift
-[ ! -e "$HOSTS/$host/unreachable" ] || { echo "ssh: connect to host $host port 22: No route to host" >&2; exit 255; }
+if [ -e "$HOSTS/$host/unreachable" ]; then
+  grep . "$HOSTS/$host/unreachable" >&2 || echo "ssh: connect to host $host port 22: No route to host" >&2
+  exit 255
+fi
 exec "$HOSTS/$host/enter" "$*"
 """
 APT_GET = 'ln -sf "$NEW_SERVER" /usr/local/bin/redis-server'

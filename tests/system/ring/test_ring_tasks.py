@@ -156,6 +156,7 @@ def test_the_common_tasks_lose_no_job_and_a_replacement_gets_all_their_results(r
         do_task(reader, document_block(RUNBOOK, "task-nightly"))
         queue.wait_progress()
         assert queue.errors == [] and pids(reader) == first_pids
+        assert secret("app.pw").isalnum() and secret("report.pw").isalnum(), "they must fit into a URL"
         assert ask_server(reader, HOSTS[1], "CONFIG", "GET", "maxmemory")[1] == b"%d" % (8 << 30)
         assert old_certificate not in (tmp_path / "10.0.2.2/etc/kvferry/node.crt").read_text()
 
@@ -222,6 +223,59 @@ def test_a_rollout_that_meets_a_wrong_file_or_a_dead_host_changes_nothing(reader
         assert "cannot spare it" in output and "next: start the node on 10.0.3.2" in output
         assert [(tmp_path / host / "run/kvferry/pid").read_text() for host in HOSTS[:2]] == first_pids[:2]
         queue.wait_progress()
+
+
+def test_a_harmful_setting_reaches_one_node_and_is_put_back(reader):
+    with reader.site.hosts[0].entered():
+        client = guide_client()
+        for number in range(8):
+            client.set(number, "x" * 500_000)
+    reader.edit(" ring:\n+  managed_config: [maxmemory 2mb]")
+    output = deploy_failing(reader, "--wait 3 ring")
+    assert "has got its earlier files back" in output and "full" in output and ": reloaded" not in output, output
+    for host in HOSTS:
+        assert ask_server(reader, host, "CONFIG", "GET", "maxmemory")[1] == b"0"
+        assert "2mb" not in (reader.site.folder / host / "etc/kvferry/kvferry.yml").read_text()
+    reader.type("sed -i s/2mb/2gb/ ring/shared.yml && ssh root@10.0.1.2 kvferry ring status --wait 60 && kvferry-deploy ring")
+
+
+def test_an_older_copy_of_the_directory_is_refused_unless_it_is_forced(reader, tmp_path):
+    revoked = (tmp_path / "ring/app.pw").read_text().strip()
+    reader.type("cp -a ring copy && kvferry-deploy copy && echo second > ring/app.pw && kvferry-deploy ring")
+    assert "from another copy" in deploy_failing(reader, "copy") and "WRONGPASS" in ask(reader, HOSTS[0], revoked, "ping")
+    reader.type("kvferry-deploy --force copy")
+    assert ask(reader, HOSTS[0], revoked, "ping") == "PONG\n" and "from another copy" in deploy_failing(reader)
+
+
+def test_the_check_gets_the_private_environment_of_the_service_without_running_it(reader, tmp_path):
+    file = tmp_path / HOSTS[0] / "etc/kvferry/environment"
+    file.touch(0o600)
+    reader.edit('   users:\n+  - "user report on >env:REPORT allkeys +@read role=read"')
+    assert "REPORT" in deploy_failing(reader, "--dry-run ring 10.0.1.2")
+    for line in ("REPORT=$(touch /run/ran) and more ", "# A=\\b\n; c\n\nEMPTY=\n REPORT = 'a\\b'\r\n", 'REPORT="it\'s"\n'):
+        file.write_text(line)
+        reader.type("kvferry-deploy --dry-run ring 10.0.1.2")
+    assert not (tmp_path / HOSTS[0] / "run/ran").exists()
+    file.write_text("A=1\nREPORT=hunter2\\\nmore\n")
+    output = deploy_failing(reader, "--dry-run ring 10.0.1.2")
+    assert "/etc/kvferry/environment:2: " in output and "hunter2" not in output
+
+
+def test_a_new_console_port_restarts_one_node_at_a_time(reader):
+    reader.edit(" ring:\n+  stats_listen: 127.0.0.1:22223")
+    output = reader.type("kvferry-deploy ring")
+    assert output.count(": restarted") == 3 and ": started" not in output, output
+    reader.type("ssh root@10.0.1.2 sed -i s/22223/22224/ /etc/kvferry/kvferry.yml")
+    before = pids(reader)
+    assert "kvferry runs, but gives no report" in deploy_failing(reader) and pids(reader) == before
+
+
+def test_the_advice_fits_the_error_of_ssh(reader, tmp_path):
+    for error, advice in {"Host key verification failed.": "Verify that host's key", "": "or replace it",
+                          "root@10.0.2.2: Permission denied (publickey).": "Let root log in"}.items():
+        (tmp_path / HOSTS[1] / "unreachable").write_text(error)
+        output = deploy_failing(reader)
+        assert advice in output and error in output, output
 
 
 def test_a_rollout_goes_on_after_an_interruption_and_after_a_node_that_does_not_rejoin(reader, tmp_path):
