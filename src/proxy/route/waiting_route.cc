@@ -281,10 +281,10 @@ class WaitingRoute::Pin final : public call::RedisPin {
     if (route_.refuses(call, ask)) {
       return;
     }
-    if (!pins_->chosen || (may_write && runs_all_)) {
+    const auto child = pins_->chosen;
+    if (!child || (may_write && runs_all_)) {
       route_.take_run().begin(call, ask, pins_);
-    } else if (!may_write || *pins_->chosen == 0 ||
-               route_.admits_on_later_pin(call, ask, *pins_->chosen)) {
+    } else if (!may_write || *child == 0 || route_.admits_on_later_pin(call, ask, *child)) {
       ask.send(call, chosen());
     }
   }

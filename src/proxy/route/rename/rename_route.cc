@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/check.h"
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
@@ -123,7 +124,9 @@ class RenamedPin final : public call::RedisPin {
   void execute(call::Call& call, const redis::Block& block) override {
     RenamedRequest renamed;
     if (rename_call(renaming_, call, request::RedisCommandOrBlock(block), renamed)) {
-      pin_->execute(call, *renamed.ask().block);
+      const redis::Block* const own = renamed.ask().block;
+      KVF_CHECK(own != nullptr);
+      pin_->execute(call, *own);
     }
   }
   void unblock(call::Call& asker, call::Unblocking how) override { pin_->unblock(asker, how); }

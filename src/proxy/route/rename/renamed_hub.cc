@@ -228,7 +228,7 @@ class RenamedHub::Listener final : public call::Subscriber {
 };
 
 std::shared_ptr<RenamedHub> RenamedHub::of(call::SubscriptionHub& inner, const Renaming& renaming) {
-  thread_local std::vector<std::weak_ptr<RenamedHub>> hubs;
+  static thread_local std::vector<std::weak_ptr<RenamedHub>> hubs;
   std::erase_if(hubs, [](const std::weak_ptr<RenamedHub>& hub) { return hub.expired(); });
   for (const std::weak_ptr<RenamedHub>& each : hubs) {
     if (auto hub = each.lock(); hub != nullptr && hub->wraps(inner) && hub->renaming_ == renaming) {

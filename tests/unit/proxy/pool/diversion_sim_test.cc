@@ -204,6 +204,7 @@ class Fleet {
   /// Runs `effect` on the server and then `done(true)`, or fails after a delay of the proper kind.
   void send(Proxy& proxy, std::uint32_t index, const std::function<void(Server&)>& effect,
             const std::function<void(bool)>& done) {
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): events_ holds the closure
     after(draw(0, 8), [this, &proxy, life = proxy.life, index, effect, done] {
       Server& server = servers_.at(index);
       const bool answers = server.reach == Reach::Answers;
