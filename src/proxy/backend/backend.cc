@@ -57,7 +57,8 @@ Link& Backend::link_for(const Call& call) {
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
-  if (is_withheld() && !passes_withheld(call)) [[unlikely]] {
+  // The first test saves most pools a call for each request.
+  if (setup_.delete_log != nullptr && is_withheld() && !passes_withheld(call)) [[unlikely]] {
     why = kWithheld;
     return nullptr;
   }

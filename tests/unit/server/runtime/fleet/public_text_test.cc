@@ -18,7 +18,7 @@ TEST(PublicText, LiteralsCountInAScriptWithoutSecrets) {
 }
 
 TEST(PublicText, NoLiteralOfAnyFileIsLeftOnceAScriptMentionsASecret) {
-  for (const char* const literal : {"'77'", "\"a\\\"77\"", "[[\n77]]", "[=[]]77]=]", "77", "0x77",
+  for (const char* const literal : {"'77'", R"("a\"77")", "[[\n77]]", "[=[]]77]=]", "77", "0x77",
                                     "1.77", "'a\\\n77'", "'77", "[[77"}) {
     for (const char* const use :
          {"t.Password = p", "t['sentinel_auth'] = p", "routes{ token = p }"}) {
