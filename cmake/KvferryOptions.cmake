@@ -1,7 +1,12 @@
 # Compiler settings that every target of ours shares.
-set(CMAKE_CXX_STANDARD 20)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "kvferry needs GCC 16, but ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}. "
+    "Put GCC 16 on the PATH or into CXX, or run tools/install_toolchain.sh. Then delete ${CMAKE_BINARY_DIR}.")
+endif()
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # No source imports a module, and a scanned source cannot be part of a batch.
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # All of it goes into programs. With -fPIC, which CMake would give to libraries, g++ inlines no public function.
 add_compile_options(-fPIE "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
@@ -52,10 +57,8 @@ target_link_libraries(kvf_flags INTERFACE fmt::fmt)
 target_compile_options(kvf_flags INTERFACE -fno-exceptions
   -Wall -Wextra -Wpedantic -Wconversion -Wshadow -Wold-style-cast -Wnon-virtual-dtor
   -Woverloaded-virtual $<$<CXX_COMPILER_ID:Clang>:-Wnull-dereference> -Wimplicit-fallthrough
-  # std::stable_sort of libstdc++ 12 calls what it has deprecated itself, and clang 19 blames the caller.
-  $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>
-  # g++ wants a virtual destructor even in a final class, and clang 21 objects to that.
-  $<$<AND:$<CXX_COMPILER_ID:Clang>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,21>>:-Wno-unnecessary-virtual-specifier>
+  # g++ wants a virtual destructor even in a final class, and clang objects to that.
+  $<$<CXX_COMPILER_ID:Clang>:-Wno-unnecessary-virtual-specifier>
   $<$<BOOL:${KVFERRY_WERROR}>:-Werror>)
 
 if(KVFERRY_SANITIZE)

@@ -2,7 +2,7 @@
 #
 # This folder is also a project of its own, which installs a program that was built elsewhere:
 #   cmake -S packaging -B FOLDER -DKVFERRY_PROGRAM=PATH
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT TARGET kvferry)
   project(kvferry LANGUAGES NONE)
   set(CMAKE_INSTALL_LIBDIR lib)  # Without a compiler GNUInstallDirs cannot choose, and nothing is installed there.

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Proves the quick start on a machine that has nothing: a minimal Debian 12 in a folder, into which the committed tree
+# Proves the quick start on a machine that has only the toolchain: a minimal Debian 12 in a folder, into which the committed tree
 # is unpacked from a tarball, where ./run installs, builds, starts and answers, and where ./test can run.
 #
 # Usage (as root): tools/check_fresh_machine.sh [--test | --test-full | --test-all] [--cache FOLDER] [--sources FILE]
@@ -11,7 +11,7 @@
 #   --root FOLDER          use the system in FOLDER, made there when it is absent, and leave it there
 #   --keep                 leave the system in its folder at the end
 #
-# Needs mmdebstrap, git, iproute2 and util-linux. How apt, npm and certificates are set up here is handed to the new
+# Needs mmdebstrap, micromamba, git, iproute2 and util-linux. How apt, npm and certificates are set up here is handed to the new
 # system when it runs; nothing of it is written into the tree.
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -105,6 +105,10 @@ hand_over
 say "unpacking the committed tree"
 rm -rf --one-file-system "$root/kvferry"
 git -c safe.directory="$here" -C "$here" archive --prefix=kvferry/ HEAD | tar -x -C "$root"
+
+say "installing GCC, CMake and Node.js"
+install -D "$(command -v micromamba)" "$root/usr/local/bin/micromamba"
+enter env MAMBA_SSL_VERIFY=/etc/ssl/machine-certificates.crt /kvferry/tools/install_toolchain.sh
 
 say "./run --version: installs and builds"
 time enter /kvferry/run --version

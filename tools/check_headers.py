@@ -22,7 +22,7 @@ from lint import changes
 from lint.cpp_tokens import without_comments
 from lint.units import Unit
 
-COMPILER = "clang++-19"
+COMPILER = "clang++-22"
 LARGE_INCLUDE = re.compile(r"^#include <(?:algorithm|chrono|filesystem|functional|map|memory|mutex|string|vector)>\n",
                            re.MULTILINE)
 

@@ -7,7 +7,7 @@ export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1:strict_strin
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
 
-# ThreadSanitizer of g++ 12 cannot place its shadow memory when the kernel randomizes addresses more than it knows; then
+# ThreadSanitizer cannot place its shadow memory when the kernel randomizes addresses more than it knows; then
 # the programs run without randomization.
 wrapper=()
 prepare_sanitizer() {

@@ -14,9 +14,10 @@ if ! command -v apt-get >/dev/null 2>&1; then
   exit 1
 fi
 
-# What building and trying the program takes. It can do without the optional packages; netcat is for the quick start of README.md.
+# What building and trying the program takes, beside the compiler and CMake, of which Debian 12's are too old. It can do without the
+# optional packages; netcat is for the quick start of README.md.
 optional="liburing-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev librocksdb-dev libjs-chart.js netcat-openbsd"
-run="g++ cmake ninja-build pkg-config libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev nlohmann-json3-dev $optional"
+run="libc6-dev binutils ninja-build pkg-config libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev nlohmann-json3-dev $optional"
 # What ./test needs without options. Any Redis or Valkey will do.
 quick="libgtest-dev libgmock-dev python3 python3-pytest python3-pytest-xdist python3-redis python3-rq python3-pymemcache"
 command -v memcached >/dev/null 2>&1 || quick="$quick memcached"
@@ -27,7 +28,7 @@ build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python
 packaging="dpkg-dev python3 ca-certificates redis-server libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.
 # flake8 and mypy check Python, and luacheck checks Lua.
-lint="clang-19 libclang-rt-19-dev clang-tidy-19 clang-format-19 python3-flake8 python3-mypy lua-check"
+lint="clang-22 libclang-rt-22-dev clang-tidy-22 clang-format-22 python3-flake8 python3-mypy lua-check"
 # Real servers and clients for the system tests.
 test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemcached-tools python3-pymemcache python3-memcache python3-pylibmc
   python3-binary-memcached python3-cryptography redis-server redis-tools python3-redis python3-hiredis ruby ruby-dalli ruby-redis php-cli php-memcached php-redis
@@ -55,9 +56,6 @@ for group in "$@"; do
     lint) packages=$lint ;;
     test)
       packages=$test
-      # Any Node.js with npm will do; Debian's is taken when there is none.
-      command -v node >/dev/null 2>&1 || packages="$packages nodejs"
-      command -v npm >/dev/null 2>&1 || packages="$packages npm"
       command -v docker-compose >/dev/null 2>&1 || packages="$packages docker-compose"
       ;;
     *)

@@ -8,6 +8,6 @@ cd "${1:?usage: tools/npm_install.sh FOLDER}"
 
 stamp=node_modules/.installed
 if ! cmp -s package-lock.json $stamp; then
-  npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+  npm ci --engine-strict --ignore-scripts --no-audit --no-fund --loglevel=error
   cp package-lock.json $stamp
 fi

@@ -17,8 +17,10 @@ jobs:
       options: --init  # It reaps the processes of the tests.
     steps:
       - name: Install git, GitHub's client and skopeo
-        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates gh skopeo
+        run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates bzip2 gh skopeo
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: tools/install_toolchain.sh
       - name: Test
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && ./test
       - name: Build the packages and the notes

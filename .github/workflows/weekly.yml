@@ -26,7 +26,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      - uses: mamba-org/setup-micromamba@v2
+      - run: tools/install_toolchain.sh
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && .ci/run --only packages && .ci/run --only npm
-      - if: matrix.stage == 'libraries'
-        uses: mamba-org/setup-micromamba@v2
       - run: .ci/run --all --only ${{ matrix.stage }}

@@ -215,7 +215,7 @@ def built_tool(name, sources, headers) -> Path:
     built = ROOT / "build" / "tools" / name
     if not built.exists() or built.stat().st_mtime < newest:
         built.parent.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["g++", "-std=c++20", "-O2", "-iquote", str(bench), "-o", str(built)]
+        subprocess.run(["g++", "-std=c++23", "-O2", "-iquote", str(bench), "-o", str(built)]
                        + [str(bench / source) for source in sources], check=True)
     return built
 

@@ -289,7 +289,7 @@ bool Reader::fail_reserved(const Node& key, const MappingShape& shape) {
   if (reserved->dialect == Dialect::Dynomite) {
     const std::string places = places_of_key(key.text, KeyHome::RingNode);
     const std::string hint = key.text == "redis_requirepass" ? "a pool has redis_auth instead"
-                             : places.empty()                ? ""
+                             : places.empty() ? ""
                                               : "a key of this name also exists " + places;
     fail(key, "E-dialect", key.text,
          fmt::format("'{}' belongs to Dynomite files, but this pool {} {}", key.text,

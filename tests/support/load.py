@@ -26,7 +26,7 @@ def built_tool(tool: str, sources: list, base: Path = ROOT / "bench", headers: s
     if not built.exists() or built.stat().st_mtime < max(path.stat().st_mtime for path in inputs):
         built.parent.mkdir(parents=True, exist_ok=True)
         fresh = built.with_name("%s.%d" % (tool, os.getpid()))
-        subprocess.run(["g++", "-std=c++20", "-O2", "-iquote", str(base), "-o", str(fresh)]
+        subprocess.run(["g++", "-std=c++23", "-O2", "-iquote", str(base), "-o", str(fresh)]
                        + [str(base / name) for name in sources], check=True)
         fresh.rename(built)
     return built

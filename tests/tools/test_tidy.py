@@ -51,7 +51,7 @@ def configure_without_cmake(root):
     database = root.parent / "compile_commands.json"
     database.write_text(json.dumps([
         {"directory": str(root / "build"), "file": str(path),
-         "command": f"c++ -I{root}/src -Wall -Werror -std=c++20 -o all.dir/{path.name}.o -c {path}"}
+         "command": f"c++ -I{root}/src -Wall -Werror -std=c++23 -o all.dir/{path.name}.o -c {path}"}
         for path in [*root.rglob("*.cc"), root / "build" / "not_generated_yet.cc"] if path.name != "unlisted.cc"]))
     return Project(root, read_commands(root, database))
 

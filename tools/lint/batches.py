@@ -15,7 +15,7 @@ from pathlib import Path
 
 from lint.units import Command, Unit
 
-PROGRAM = "clang-tidy-19"
+PROGRAM = "clang-tidy-22"
 # Compiler warnings are reported as checks. As compiler errors they would stop the analyzer and hide its findings.
 OPTIONS = ("--quiet", "--checks=clang-diagnostic-*", "--extra-arg=-Wno-error", "--extra-arg=-ferror-limit=0")
 HEADLINE = re.compile(r"^(?:(?P<file>[^\s:][^:\n]*):\d+:\d+: )?(?:error|warning): .*$", re.MULTILINE)

@@ -13,30 +13,13 @@ constexpr double kCircle = 4294967296.0;
 // With more slices the table outgrows the CPU caches, and scanning a few points is cheaper.
 constexpr int kSliceBitsMax = 18;
 
-/// Sorts by value and keeps equal points in order, by making the position part of the sort key. It
-/// avoids std::stable_sort, whose g++ 12 version uses a function that clang reports as deprecated.
-void sort_stably(std::vector<HashRing::Point>& points) {
-  std::vector<std::uint64_t> order;
-  order.reserve(points.size());
-  for (std::size_t at = 0; at < points.size(); ++at) {
-    order.push_back((std::uint64_t{points[at].value} << 32) | at);
-  }
-  std::ranges::sort(order);
-  std::vector<HashRing::Point> sorted;
-  sorted.reserve(points.size() + 1);  // The ring adds its end mark.
-  for (const std::uint64_t place : order) {
-    sorted.push_back(points[place & kPointMax]);
-  }
-  points = std::move(sorted);
-}
-
 }  // namespace
 
 HashRing::HashRing(std::vector<Point> points) : points_(std::move(points)) {
   if (points_.empty()) {
     return;
   }
-  sort_stably(points_);
+  std::ranges::stable_sort(points_, {}, &Point::value);
 
   const int slice_bits =
       std::min(static_cast<int>(std::bit_width(points_.size() * 2)), kSliceBitsMax);

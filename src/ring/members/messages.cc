@@ -7,9 +7,8 @@
 namespace kvferry::convergence::members {
 namespace {
 
-/// Decodes the fields that a Hello has beyond format 1. If this function is inlined, g++ 12 warns
-/// that the empty optionals are not initialized.
-[[gnu::noinline]] bool get_later_fields(Decoder& decoder, Hello& hello) {
+/// Decodes the fields that a Hello has beyond format 1.
+bool get_later_fields(Decoder& decoder, Hello& hello) {
   const bool is_sound = decoder.get(hello.trace) && decoder.get(hello.profile) &&
                         (hello.format < kFlagsHelloFormat || decoder.get(hello.flags));
   hello.client_ports.reports_roles = (hello.flags.value_or(0) & kReportsRolesFlag) != 0;

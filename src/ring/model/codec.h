@@ -176,8 +176,11 @@ class Decoder {
   }
   template <typename T>
   bool get(std::optional<T>& tail) {
-    tail.reset();
-    return rest_.empty() || get(tail.emplace());
+    if (rest_.empty()) {
+      tail.reset();
+      return true;
+    }
+    return get(tail.emplace());
   }
   bool get(FlagPair<bool> flags) noexcept {
     std::uint8_t byte = 0;

@@ -19,6 +19,10 @@ list(APPEND objects kvf_cli_commands)
 list(TRANSFORM objects REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
 add_executable(kvferry main.cc ${objects})
 target_link_libraries(kvferry PRIVATE kvf_cli)
+if(NOT KVFERRY_SANITIZE)
+  # The hosts of a package have an older C++ library than the compiler's. Their shared libraries go on using that one.
+  target_link_options(kvferry PRIVATE -static-libstdc++ -static-libgcc LINKER:--exclude-libs=libstdc++.a:libgcc_eh.a)
+endif()
 add_dependencies(kvferry kvferry_archive)  # Building the program builds all that can be installed.
 set_target_properties(kvferry PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
 

@@ -29,7 +29,7 @@ namespace kvferry::runtime {
 /// A KVFERRY command that a worker passes to the control thread.
 struct RedisOperation {
   std::vector<std::string> words;  // The subcommand of KVFERRY, and its arguments.
-  resp::Version version{};
+  resp::Version version = resp::Version::Two;
   std::shared_ptr<front::LaterReply> reply;
 };
 
