@@ -40,14 +40,6 @@ endif()
 
 set(CMAKE_CXX_COMPILER_LAUNCHER sh "${PROJECT_SOURCE_DIR}/cmake/compile")
 set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
-if(NOT KVFERRY_HAS_MOLD)
-  unset(KVFERRY_HAS_MOLD CACHE)  # It may have been installed meanwhile.
-endif()
-include(CheckLinkerFlag)
-check_linker_flag(CXX -fuse-ld=mold KVFERRY_HAS_MOLD)
-if(KVFERRY_MOLD AND KVFERRY_HAS_MOLD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  add_link_options(-fuse-ld=mold)
-endif()
 
 add_library(kvf_flags INTERFACE)
 target_include_directories(kvf_flags INTERFACE "${PROJECT_SOURCE_DIR}/src")

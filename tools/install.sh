@@ -22,8 +22,8 @@ run="libc6-dev binutils ninja-build pkg-config libssl-dev libxxhash-dev libyaml-
 quick="libgtest-dev libgmock-dev python3 python3-pytest python3-pytest-xdist python3-redis python3-rq python3-pymemcache"
 command -v memcached >/dev/null 2>&1 || quick="$quick memcached"
 command -v redis-server >/dev/null 2>&1 || command -v valkey-server >/dev/null 2>&1 || quick="$quick redis-server"
-# Unit tests and benchmarks; ccache and mold make rebuilding quick.
-build="libgtest-dev libgmock-dev libbenchmark-dev ccache mold git python3 python3-pytest"
+# Unit tests and benchmarks; ccache makes rebuilding quick.
+build="libgtest-dev libgmock-dev libbenchmark-dev ccache git python3 python3-pytest"
 # What tools/package needs beyond that.
 packaging="dpkg-dev python3 ca-certificates redis-server libsnappy-dev liblz4-dev libzstd-dev libbz2-dev zlib1g-dev"
 # Second compiler, sanitizer runtimes for fuzzing, formatter and linter, all of one version.

@@ -150,7 +150,7 @@ def test_the_replacements_of_glibcs_functions_work_on_old_and_new_glibc(old_glib
 
 
 def test_gnu_ld_also_links_a_program_for_the_old_glibc(old_glibc: Path, tmp_path: Path) -> None:
-    call("cmake", "-S", ROOT, "-B", tmp_path, "-G", "Ninja", "-DKVFERRY_MOLD=OFF")
+    call("cmake", "-S", ROOT, "-B", tmp_path, "-G", "Ninja")
     call("cmake", "--build", tmp_path, "--target", "kvf_glibc_probe")
     call(old_glibc / "ld-linux-x86-64.so.2", "--library-path", old_glibc, tmp_path / "glibc/kvf_glibc_probe", cwd=tmp_path)
 
