@@ -38,6 +38,7 @@ def expect_refusal(ring, node):
 
 
 def filled(ring) -> dict:
+    ring.wait(lambda: all(ring.report(node)["ranges"] for node in ring.nodes), "the ring has its id and its log")
     values = ring.wait_serving().fill(ring.nodes[0], 3)
     ring.wait_stored(values)
     return values
