@@ -5,7 +5,7 @@
 cmake_minimum_required(VERSION 4.4)
 if(NOT TARGET kvferry)
   project(kvferry LANGUAGES NONE)
-  set(CMAKE_INSTALL_LIBDIR lib)  # Without a compiler GNUInstallDirs cannot choose, and nothing is installed there.
+  set(CMAKE_SIZEOF_VOID_P 8)  # GNUInstallDirs needs it to choose the folder of libraries, where nothing is installed.
 endif()
 include(GNUInstallDirs)
 get_filename_component(root "${CMAKE_CURRENT_SOURCE_DIR}" DIRECTORY)

@@ -12,6 +12,7 @@ import json
 import os
 import re
 import subprocess
+import sysconfig
 import tarfile
 import time
 from pathlib import Path, PurePosixPath
@@ -53,13 +54,17 @@ def archive_of(files: dict[str, bytes], empty_folders: list[str], created: int) 
 
 def copyrights_of(files: list[str]) -> list[str]:
     """Returns the notices of the Debian packages that have these files, which a package may list with or without /usr."""
-    patterns = ["*" + os.path.realpath(file).removeprefix("/usr") for file in files]
+    # A newer compiler may have replaced the C++ library, whose notice is already among the program's licences.
+    patterns = ["*" + os.path.realpath(file).removeprefix("/usr") for file in files if "libstdc++" not in file]
     owners = subprocess.check_output(["dpkg-query", "--search", *patterns], text=True)
     return [f"/usr/share/doc/{package}/copyright" for package in re.findall(r"^([^\s:]+):", owners, re.MULTILINE)]
 
 
 def root_files(prefix: Path) -> dict[str, bytes]:
-    libraries = re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", prefix / "bin/kvferry", *PROGRAMS], text=True))
+    # A newer compiler may have put its own libraries ahead of Debian's.
+    environment = {**os.environ, "LD_LIBRARY_PATH": f"/lib/{sysconfig.get_config_var('MULTIARCH')}"}
+    listing = subprocess.check_output(["ldd", prefix / "bin/kvferry", *PROGRAMS], text=True, env=environment)
+    libraries = re.findall(r"(/\S+) \(0x", listing)
     from_debian = [*PROGRAMS, *libraries, *copyrights_of(PROGRAMS + libraries), *CERTIFICATES]
     own = [prefix / "bin/kvferry", *(prefix / "share/doc/kvferry/licenses").iterdir()]
     return {

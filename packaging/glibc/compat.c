@@ -32,6 +32,8 @@
   }
 
 KVF_MATH(double, exp, (double x), (x))
+KVF_MATH(double, exp2, (double x), (x))
+KVF_MATH(double, hypot, (double x, double y), (x, y))
 KVF_MATH(double, log, (double x), (x))
 KVF_MATH(double, log2, (double x), (x))
 KVF_MATH(double, pow, (double x, double y), (x, y))

@@ -402,14 +402,13 @@ void check_protocols(const std::vector<ListenerDraft>& listeners, PoolProtocol s
   const ListenerProtocol only =
       served == PoolProtocol::Redis ? ListenerProtocol::Redis : ListenerProtocol::Memcache;
   for (const ListenerDraft& listener : listeners) {
-    if (listener.config.protocol.value_or(only) != only) {
+    if (const ListenerProtocol own = listener.config.protocol.value_or(only); own != only) {
       const std::string_view word = kListenerProtocolWords[static_cast<std::size_t>(only)];
       reader.fail(
           *listener.node, "E-range", "protocol",
           fmt::format("listener '{}' cannot have 'protocol: {}': its pool or route speaks {} only",
                       listener.config.endpoint.to_string(),
-                      kListenerProtocolWords[static_cast<std::size_t>(*listener.config.protocol)],
-                      word),
+                      kListenerProtocolWords[static_cast<std::size_t>(own)], word),
           fmt::format("remove the key, or write protocol: {}", word));
     }
   }

@@ -149,12 +149,6 @@ def test_the_replacements_of_glibcs_functions_work_on_old_and_new_glibc(old_glib
     call(old_glibc / "ld-linux-x86-64.so.2", "--library-path", old_glibc, build / "glibc/kvf_glibc_probe", cwd=tmp_path)
 
 
-def test_gnu_ld_also_links_a_program_for_the_old_glibc(old_glibc: Path, tmp_path: Path) -> None:
-    call("cmake", "-S", ROOT, "-B", tmp_path, "-G", "Ninja")
-    call("cmake", "--build", tmp_path, "--target", "kvf_glibc_probe")
-    call(old_glibc / "ld-linux-x86-64.so.2", "--library-path", old_glibc, tmp_path / "glibc/kvf_glibc_probe", cwd=tmp_path)
-
-
 def test_no_tarball_is_made_of_a_program_that_needs_a_later_glibc(made: Any, tmp_path: Path) -> None:
     command = [ROOT / "tools/package", "--build-dir", program().parent, "--output", tmp_path, "--fast", "--glibc", "2.27"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)

@@ -68,19 +68,20 @@ base::Result<ServerSurvey> ServerSurveyor::survey(const std::vector<ProbedServer
       failure = error_of_server(watched.server, review_result.error());
       break;
     }
-    const std::optional<OtherClients>& found = *review_result;
+    const std::optional<OtherClients> found = *review_result;
     if (!found) {
       survey.blind.push_back(watched.server.label);
       continue;
     }
-    for (const std::string& address : found->addresses) {
+    const OtherClients& others = *found;
+    for (const std::string& address : others.addresses) {
       by_host[host_of_client(address)].push_back(address + " on " + watched.server.label);
     }
-    if (found->has_short_lived) {
+    if (others.has_short_lived) {
       visited.push_back(watched.server.label);
     }
-    survey.is_certain = survey.is_certain || found->is_certain;
-    survey.is_clear = survey.is_clear && found->is_clear;
+    survey.is_certain = survey.is_certain || others.is_certain;
+    survey.is_clear = survey.is_clear && others.is_clear;
   }
   // The ledgers report a short-lived connection only once, so a failure must not hide it.
   if (failure && !survey.is_certain) {
