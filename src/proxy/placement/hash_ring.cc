@@ -21,8 +21,7 @@ HashRing::HashRing(std::vector<Point> points) : points_(std::move(points)) {
   }
   std::ranges::stable_sort(points_, {}, &Point::value);
 
-  const int slice_bits =
-      std::min(static_cast<int>(std::bit_width(points_.size() * 2)), kSliceBitsMax);
+  const int slice_bits = std::min(std::bit_width(points_.size() * 2), kSliceBitsMax);
   shift_ = 32 - slice_bits;
   first_.resize(std::size_t{1} << slice_bits);
   std::uint32_t next = 0;

@@ -1,7 +1,6 @@
 """`ring status` names a node that a change has missed, and one that is about to run out of memory."""
 
 import json
-import re
 import shlex
 import shutil
 
@@ -75,9 +74,10 @@ def test_a_node_that_fails_every_handshake_suspects_its_own_certificate(tmp_path
     for name in ("ca.crt", "node.crt", "node.key"):
         shutil.copy(tmp_path / "other" / odd / name, ring.folder / odd)
     ring.start(odd)
-    wait_for(lambda: re.search(r"is in state (?!starting)", ring.status(odd)), PATIENCE_SECONDS, "the node has opened its store")
     for host, text in ((odd, "its own certificate"), (good[0], "fails the TLS handshake with this node")):
-        status = wait_for(lambda: text in (found := ring.status(host)) and found, PATIENCE_SECONDS, "status names the cause")
+        # A node that is starting gives no advice about its peers yet.
+        status = wait_for(lambda: text in (found := ring.status(host)) and "is in state starting" not in found and found,
+                          PATIENCE_SECONDS, "status names the cause")
         advice = status.partition("\nnext:")[2]
         assert f"on {odd}" in advice and not any(each in advice for each in good), status
 

@@ -32,7 +32,7 @@ class HeldRedisTarget final : public call::Target, public call::ReplySource, pub
     std::string bytes;
     std::string command;
     std::uint32_t database = 0;
-    resp::Version version{};
+    resp::Version version = resp::Version::Two;
     std::string body{};
     bool is_whole = false;
     bool is_lost = false;
