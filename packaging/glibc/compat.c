@@ -85,7 +85,8 @@ KVF_HIDDEN int fstat64(int file, struct stat64* out) {
   return (int)syscall(SYS_fstat, file, out);
 }
 
-/// std::random_device calls this. It cannot report an error, so it aborts as glibc's does.
+/// std::random_device calls this if its library was built on glibc 2.36. It cannot report an error,
+/// so it aborts as glibc's does.
 KVF_HIDDEN uint32_t arc4random(void) {
   uint32_t value = 0;
   if (TEMP_FAILURE_RETRY(getrandom(&value, sizeof value, 0)) != sizeof value) {

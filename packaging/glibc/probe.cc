@@ -4,6 +4,7 @@
 #include <cassert>
 #include <chrono>
 #include <condition_variable>
+#include <cstdlib>
 #include <fcntl.h>
 #include <mutex>
 #include <random>
@@ -69,8 +70,9 @@ void check_file_status() {
 }
 
 void check_random_numbers() {
-  std::random_device device("arc4random");
+  std::random_device device;
   assert((std::set{device(), device(), device(), device()}.size() > 2));
+  assert((std::set{arc4random(), arc4random(), arc4random(), arc4random()}.size() > 2));
 }
 
 void check_inherited_descriptors() {
