@@ -68,7 +68,7 @@ base::Result<ServerSurvey> ServerSurveyor::survey(const std::vector<ProbedServer
       failure = error_of_server(watched.server, review_result.error());
       break;
     }
-    const std::optional<OtherClients> found = *review_result;
+    const std::optional<OtherClients>& found = *review_result;
     if (!found) {
       survey.blind.push_back(watched.server.label);
       continue;
