@@ -242,3 +242,13 @@ def test_a_write_waits_for_the_fill_that_a_lagging_replica_lacks(redis_route, co
     assert routed.connect(version=3).value("DEL", "list") == 1
     assert time.monotonic() - begun > 0.9
     routed.direct("b").value("CLIENT", "UNPAUSE")
+
+
+def test_the_process_ends_while_a_fill_waits_for_a_replica(redis_route):
+    routed = redis_route("{warmup: {cold: {allfirst: {children: [a, b]}}, warm: c}}")
+    routed.direct("c").value("RPUSH", "list", "old")
+    routed.direct("b").value("CLIENT", "PAUSE", 600_000, "WRITE")
+    assert routed.client.value("LRANGE", "list", 0, -1) == [b"old"]
+    routed.client.close()
+    assert routed.proxy.process.terminate() == 0
+    routed.direct("b").value("CLIENT", "UNPAUSE")

@@ -56,14 +56,15 @@ void WorkerDrain::close_remaining() {
   targets_.shut();
 }
 
-/// Fails the requests that no client waits for. Returns false while a script still runs and has
-/// time left.
+/// Fails the requests that no client waits for. Returns false while a route still runs, or a script
+/// that has time left.
 bool WorkerDrain::finish_requests() {
   targets_.shut();
   if (!script_deadline_) {
     script_deadline_ = loop_.now() + kDrainGrace;
   }
-  return !targets_.has_busy_scripts() || loop_.now() >= *script_deadline_;
+  return targets_.routes().is_idle() &&
+         (!targets_.has_busy_scripts() || loop_.now() >= *script_deadline_);
 }
 
 }  // namespace kvferry::runtime

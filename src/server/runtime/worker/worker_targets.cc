@@ -258,7 +258,8 @@ void WorkerTargets::shut() {
     if (scripts_ != nullptr) {
       scripts_->shut();
     }
-  } while (!routes_.is_idle() || (has_busy_scripts() && ++passes < kScriptTriesMax));
+    // A route or a script that waits for a timer goes on only when the event loop runs again.
+  } while ((!routes_.is_idle() || has_busy_scripts()) && ++passes < kScriptTriesMax);
 }
 
 }  // namespace kvferry::runtime
