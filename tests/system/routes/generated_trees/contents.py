@@ -10,7 +10,7 @@ from generated_trees.plan import Plan
 from generated_trees.redis_judge import KEY
 from generated_trees.redis_recipes import KEYS, Transaction, keys_of
 from generated_trees.stage import REFERENCE, Stage
-from generated_trees.trees import REPLICATING, WITH_SPARES, Node
+from generated_trees.trees import ANSWERING_EARLY, REPLICATING, WITH_SPARES, Node
 
 Item = collections.namedtuple("Item", "value ttl")  # The value is None if a route stores it in a form of its own.
 MEMCACHE_KEYS = keys_of("snw")
@@ -83,7 +83,8 @@ class _Reader:
         replies = {key: MemcacheJudge.receive(client, "mg " + key) for key in MEMCACHE_KEYS}
         return {(0, key): Item([reply[0][3], reply[1]], int(reply[0][2][1:])) for key, reply in replies.items() if reply[1:]}
 
-    def contents(self, node: Node, prefix: str) -> dict:
+    def contents(self, node: Node, prefix: str, is_cache: bool = False) -> dict:
+        """`is_cache` says that the node is part of the `l1` of `levels`."""
         if node.kind == "bridge":
             other = "memcache" if self._plan.protocol == "redis" else "redis"
             return {key: Item(None, item.ttl) for key, item in self.server(other, node.servers[0], prefix).items()
@@ -93,14 +94,21 @@ class _Reader:
         if node.kind == "rename" and not (self._plan.dialect == "mcrouter" and prefix.startswith(node.variant)):
             prefix = node.variant + prefix
         if node.kind in REPLICATING and node.is_late:  # The other children lack the earlier writes.
-            return self.contents(node.children[0], prefix)
-        first, *others = [self.contents(child, prefix) for child in node.children]
+            return self.contents(node.children[0], prefix, is_cache)
+        first, *others = [self.contents(child, prefix, is_cache or (node.kind, place) == ("levels", 1))
+                          for place, child in enumerate(node.children)]
         if node.kind in ("prefixes", "hash"):
             return self._joined(node, [first, *others])
         if node.kind == "warmup":
             return {**first, **others[0]}
         if node.kind == "chunks":
             return {key: Item(None, item.ttl) if key[1][-2] == "w" else item for key, item in first.items()}
+        if is_cache and node.kind in ANSWERING_EARLY:
+            # A lagging invalidation may delete a newer copy on one replica, which costs only a miss. `levels` checks all copies.
+            for other in others:
+                common = first.keys() & other.keys()
+                self._check_other_child(node, prefix, *({key: each[key] for key in common} for each in (first, other)))
+            return {key: item for each in (*others, first) for key, item in each.items()}
         for other in others:
             self._check_other_child(node, prefix, first, other)
         return first
