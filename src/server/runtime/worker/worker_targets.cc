@@ -7,8 +7,8 @@
 namespace kvferry::runtime {
 namespace {
 
-/// At shutdown, the requests of a script that keeps sending new ones are failed this many times.
-constexpr int kScriptTriesMax = 1000;
+/// A route or a script may send new requests when one fails. shut() fails them this many times.
+constexpr int kShutPassesMax = 1000;
 
 convergence::EmbeddedStats measure_for_ring(store::Store& items) {
   const store::StoreStats stats = items.snapshot();
@@ -259,7 +259,7 @@ void WorkerTargets::shut() {
       scripts_->shut();
     }
     // A route or a script that waits for a timer goes on only when the event loop runs again.
-  } while ((!routes_.is_idle() || has_busy_scripts()) && ++passes < kScriptTriesMax);
+  } while ((!routes_.is_idle() || has_busy_scripts()) && ++passes < kShutPassesMax);
 }
 
 }  // namespace kvferry::runtime
