@@ -35,6 +35,14 @@ def test_it_names_only_the_missing_packages(tmp_path):
         "dnf install ninja-build libyaml-devel", "pacman -S --needed ninja libyaml", "apk add samurai yaml-dev"]
 
 
+def test_it_names_the_toolchain_if_apt_has_all_packages_but_cmake_is_missing(tmp_path):
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/dpkg-query").write_text("#!/bin/sh\necho installed\n")
+    (tmp_path / "bin/dpkg-query").chmod(0o755)
+    done = run(tmp_path, tools=("c++", "apt-get", "uname"))
+    assert (done.returncode, done.stdout) == (1, "") and "tools/install_toolchain.sh" in done.stderr
+
+
 def test_it_names_an_optional_package_and_goes_on(tmp_path):
     done = run(tmp_path, "rocksdb")
     assert done.stdout == "started\n" and "optional" in done.stderr and "apk add rocksdb-dev\n" in done.stderr
