@@ -128,7 +128,8 @@ def test_secrets_are_private_with_any_umask_and_certificates_are_valid():
         os.umask(before)
     files = contents("ring")
     for name in files:
-        assert Path("ring", name).stat().st_mode & 0o777 == (0o600 if name.endswith((".key", ".pw")) else 0o644)
+        is_secret = name.endswith((".key", ".pw", ".copies.applied"))
+        assert Path("ring", name).stat().st_mode & 0o777 == (0o600 if is_secret else 0o644)
     keys = [text for text in files.values() if "PRIVATE KEY" in text]
     assert len(keys) == len(set(keys)) == 4 and files["app.pw"] != files["admin.pw"]
     for purpose in ("sslserver", "sslclient"):
@@ -202,7 +203,7 @@ def test_a_new_authority_keeps_the_options_the_passwords_and_the_tokens(options)
     init("--from", "grown", "--new-authority", "--out", "next")
     old, new = contents("grown"), contents("next")
     changed = {Path(name).name for name in old if sorted(old[name].splitlines()) != sorted(new[name].splitlines())}
-    assert changed == {"ca.crt", "ca.key", "node.crt", "node.key"}
+    assert changed == {".copies.applied", "ca.crt", "ca.key", "node.crt", "node.key"}
     init("--from", "next", "--out", "last", "10.0.0.10:b:dc1")
     assert contents("last")["10.0.0.10/app.pw"] == old["app.pw"]
     for folder, is_trusted in (("next", True), ("grown", False)):

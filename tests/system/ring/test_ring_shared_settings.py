@@ -69,6 +69,50 @@ def test_edits_in_a_directory_of_an_earlier_release_outlast_a_renewal_and_reach_
         assert found["kvferry"].get("workers") == (7 if host == HOSTS[0] else None)
 
 
+@pytest.mark.parametrize("way", [["--update", "ring"], ["--from", "ring", "--out", "next"]])
+@pytest.mark.parametrize("name", ["app.pw", "admin.pw", "report.pw", "ca.crt"])
+def test_an_edit_of_a_hosts_copy_is_never_undone_but_one_of_the_original_reaches_all_hosts(way, name):
+    make_ring("--passwords")
+    edit(SHARED, "  users:\n", f"  users:\n  - {REPORT_USER}\n")
+    Path("ring/report.pw").write_text("first\n")
+    init("--update", "ring")
+    original, copy = Path("ring", name), Path("ring", HOSTS[1], name)
+    old = original.read_text()
+    new = old * 2 if name == "ca.crt" else "second\n"
+    copy.write_text(new)
+    before = contents()
+    done = run("ring", "init", *way, NEW_HOST + ":d:dc1")
+    assert done.returncode == 1 and f"{original} differs from {copy}" in done.stderr, done.stderr
+    assert contents() == before and not Path("next").exists()
+
+    copy.write_text(old)
+    original.write_text(new)
+    init(*way, NEW_HOST + ":d:dc1")
+    assert {Path(way[-1], host, name).read_text() for host in (*HOSTS, NEW_HOST)} == {new}
+
+
+def test_a_directory_of_an_earlier_release_must_agree_with_itself():
+    make_ring("--passwords")
+    Path("ring/.copies.applied").unlink()
+    for host in HOSTS:
+        Path("ring", host, "app.pw").write_text("second\n")
+    assert "ring/app.pw differs from" in run("ring", "init", "--update", "ring").stderr
+    Path("ring/app.pw").write_text("second\n")
+    assert init("--update", "ring") == ""
+
+
+def test_a_second_change_of_the_password_is_not_disturbed_by_the_files_of_the_first():
+    make_ring("--passwords")
+    for password in ("second\n", "third\n"):
+        Path("ring/new.pw").write_text(password)
+        edit(SHARED, "app.pw", "app.pw >file:/etc/kvferry/new.pw")
+        init("--update", "ring")
+        Path("ring/new.pw").replace("ring/app.pw")
+        edit(SHARED, " >file:/etc/kvferry/new.pw", "")
+        init("--update", "ring")
+        assert Path("ring", HOSTS[0], "app.pw").read_text() == password
+
+
 def test_an_acl_file_takes_the_place_of_the_users_on_new_hosts_too():
     make_ring("--passwords")
     Path("ring/users.acl").write_text("user default on >secret allkeys +@all\n")

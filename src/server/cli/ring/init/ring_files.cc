@@ -23,6 +23,15 @@ namespace {
 constexpr std::array<std::string_view, 6> kCarriedEndings = {".acl", ".crt", ".key",
                                                              ".lua", ".pem", ".pw"};
 
+/// Has a line with the digest and the name of each file that the last run has copied to the hosts.
+constexpr const char* kCopiesFileName = ".copies.applied";
+/// kvferry-deploy lists its deployments there, and refuses a directory that lacks one of a host's.
+constexpr const char* kDeploymentsFileName = ".deployments";
+
+std::string copy_record(const std::string& name, std::string_view content) {
+  return fmt::format("{}  {}\n", secret_digest(content), name);
+}
+
 base::Error files_error(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
 }
@@ -60,7 +69,8 @@ std::string find_node_mistake(const NewFile& file, bool has_passwords) {
 base::Result<void> RingFiles::write() {
   for (const auto step :
        {&RingFiles::inherit, &RingFiles::plan, &RingFiles::add_configurations,
-        &RingFiles::add_certificates, &RingFiles::add_passwords, &RingFiles::add_named_files}) {
+        &RingFiles::add_certificates, &RingFiles::add_passwords, &RingFiles::add_named_files,
+        &RingFiles::record_copies, &RingFiles::keep_deployments}) {
     if (base::Result<void> done = (this->*step)(); !done) {
       return done;
     }
@@ -315,27 +325,9 @@ base::Result<void> RingFiles::add_passwords() {
     if (!password) {
       return password.error();
     }
-    if (auto checked = check_copies_of(name, *password); !checked) {
-      return checked;
-    }
     add_everywhere({.name = name,
                     .content = password->ends_with('\n') ? *password : *password + "\n",
                     .is_secret = true});
-  }
-  return {};
-}
-
-/// In a directory of an earlier release, the operator may have changed only the hosts' copies of a
-/// password. An update would then bring the old one back.
-base::Result<void> RingFiles::check_copies_of(const std::string& name,
-                                              const std::string& content) const {
-  for (const auto& [host, text] : earlier_.node_files) {
-    if (const auto copy = read_earlier(fmt::format("{}/{}", host, name));
-        request_.is_update && !earlier_.applied && copy && *copy != content) {
-      return files_error(
-          fmt::format("{0}/{1} differs from {0}/{2}/{1}; copy the right one over the others",
-                      request_.from, name, host));
-    }
   }
   return {};
 }
@@ -382,6 +374,63 @@ void RingFiles::add_named_file(const ring::RingNode& node, const std::string& na
   if (std::ranges::count(warnings_, warning) == 0) {
     warnings_.push_back(warning);
   }
+}
+
+/// The record follows the copies in `files_`, so an interrupted update leaves each copy with its
+/// recorded content or with that of its original.
+base::Result<void> RingFiles::record_copies() {
+  std::string earlier;
+  if (!request_.from.empty()) {
+    const auto read = read_earlier(kCopiesFileName);
+    earlier = read ? *read : "";
+  }
+  std::string record;
+  for (const NewFile& file : files_) {
+    if (file.name.contains('/') || file.name == "ca.key") {
+      continue;
+    }
+    if (auto checked = check_copies_of(file, earlier); !checked) {
+      return checked;
+    }
+    record += copy_record(file.name, file.content);
+  }
+  if (!record.empty()) {
+    files_.push_back({.name = kCopiesFileName, .content = record, .is_secret = true});
+  }
+  return {};
+}
+
+/// The operator may have changed only the hosts' copies of a password, and the original would then
+/// bring the revoked one back. A copy may differ from its original only if `record` shows that the
+/// original is the one that has changed.
+base::Result<void> RingFiles::check_copies_of(const NewFile& file,
+                                              const std::string& record) const {
+  for (const auto& [host, text] : earlier_.node_files) {
+    const auto original = read_earlier(file.name);
+    const auto copy = read_earlier(fmt::format("{}/{}", host, file.name));
+    if (original && copy && text.contains("/" + file.name) && *copy != *original &&
+        *copy != file.content && !record.contains(copy_record(file.name, *copy))) {
+      return files_error(fmt::format(
+          "{0}/{1} differs from {0}/{2}/{1}, which may be newer; copy the right one over the "
+          "other, and do the same for each host",
+          request_.from, file.name, host));
+    }
+  }
+  return {};
+}
+
+base::Result<void> RingFiles::keep_deployments() {
+  if (std::error_code error;
+      request_.from.empty() || request_.is_update ||
+      !std::filesystem::exists(request_.from + "/" + kDeploymentsFileName, error)) {
+    return {};
+  }
+  auto list = read_earlier(kDeploymentsFileName);
+  if (!list) {
+    return list.error();
+  }
+  files_.push_back({.name = kDeploymentsFileName, .content = std::move(*list)});
+  return {};
 }
 
 void RingFiles::add_everywhere(const NewFile& file) {

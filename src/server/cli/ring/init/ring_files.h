@@ -51,9 +51,11 @@ class RingFiles {
   base::Result<CertifiedKey> find_authority() const;
   base::Result<void> add_certificates();
   base::Result<void> add_passwords();
-  base::Result<void> check_copies_of(const std::string& name, const std::string& content) const;
   base::Result<void> add_named_files();
   void add_named_file(const ring::RingNode& node, const std::string& name);
+  base::Result<void> record_copies();
+  base::Result<void> check_copies_of(const NewFile& file, const std::string& record) const;
+  base::Result<void> keep_deployments();
   /// Adds the file to the output directory itself, and to that of each node.
   void add_everywhere(const NewFile& file);
   bool has_file(const std::string& name) const;

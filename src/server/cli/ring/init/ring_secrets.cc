@@ -12,8 +12,10 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
+#include <openssl/sha.h>
 #include <openssl/x509v3.h>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 
 namespace kvferry::cli {
@@ -154,6 +156,14 @@ base::Result<std::string> make_password() {
     return openssl_failure("cannot make a password");
   }
   return base::to_hex(bytes);
+}
+
+std::string secret_digest(std::string_view content) {
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
+  const int done =
+      EVP_Digest(content.data(), content.size(), digest.data(), nullptr, EVP_sha256(), nullptr);
+  KVF_CHECK(done == 1);
+  return base::to_hex(digest);
 }
 
 }  // namespace kvferry::cli

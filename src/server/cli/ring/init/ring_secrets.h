@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "core/base/result.h"
 
@@ -25,5 +26,8 @@ base::Result<CertifiedKey> certify_node(const CertifiedKey& authority, const std
 
 /// Returns 192 random bits as hexadecimal digits, which need no escaping in a URL.
 base::Result<std::string> make_password();
+
+/// Returns the SHA-256 digest of `content` as hexadecimal digits.
+std::string secret_digest(std::string_view content);
 
 }  // namespace kvferry::cli
