@@ -17,6 +17,8 @@ SNAPSHOT = "/var/lib/kvferry/store.snapshot"
 TAKEOVER_SOCKET = "/run/kvferry/takeover.sock"
 CACHE_PORT, DURABLE_PORT, OTHER_PORT, RING_PORT = 6479, 6480, 6481, 8102
 DURABLE_POOL = f"orders: {{protocol: store, listen: '127.0.0.1:{DURABLE_PORT}', durable: /var/lib/kvferry/orders}}\n"
+CONSOLE = "127.0.0.1:22223"  # The backup's unit must find a console that is not at the default port.
+START_LIMIT_BURST = 5  # By default, systemd gives up after this many starts.
 KEYS_PER_STEP = 500
 VALUE = b"v" * 1000
 WAIT_SECONDS = 120
@@ -157,19 +159,31 @@ def check_other_places_for_the_snapshot():
     wait_for(lambda: "systemd deletes '/var/tmp/items' at every stop" in LOG.read_text(), "the log warns of the private folder")
 
 
+def check_an_address_that_comes_late():
+    CONFIG.write_text(f"cache: {{protocol: store, listen: '10.0.1.2:{CACHE_PORT}'}}\n")
+    call("systemctl", "restart", "kvferry", succeeds=False)
+    wait_for(lambda: int(show("NRestarts")) > START_LIMIT_BURST, "systemd has repeated the start beyond its default limit")
+    call("ip", "address", "add", "10.0.1.2/32", "dev", "lo")
+    wait_for(lambda: show("ActiveState") == "active", "the service runs")
+    socket.create_connection(("10.0.1.2", CACHE_PORT), WAIT_SECONDS).close()
+    stop()
+    print("late address: the service has started")
+
+
 def check_the_managed_store():
     """The ring has one node, so its keys survive only in its own server's files."""
     data, keys = Path("/var/lib/kvferry/data"), Keys(RING_PORT)
 
     def server() -> str:
-        wait_for(lambda: subprocess.run(["kvferry", "ring", "status"], capture_output=True, check=False).returncode == 0,
+        wait_for(lambda: subprocess.run(["kvferry", "ring", "status", CONSOLE], capture_output=True, check=False).returncode == 0,
                  "the ring is healthy")
         pid, = call("pgrep", "--exact", "redis-server|valkey-server").split()
         return pid
     call("kvferry", "ring", "init", "--open", "--out", "/run/ring", "10.0.1.2:a:dc1")
     for file in Path("/run/ring/10.0.1.2").iterdir():
         text = file.read_text().replace("10.0.1.2", "127.0.0.1").replace("kvferry:\n", f"kvferry:\n  {PATIENCE}\n")
-        CONFIG.with_name(file.name).write_text(text.replace("ring:\n", "ring:\n  timeout: 60000\n"))
+        text = text.replace("127.0.0.1:22222", CONSOLE).replace("ring:\n", "ring:\n  timeout: 60000\n")
+        CONFIG.with_name(file.name).write_text(text)
     call("systemctl", "restart", "kvferry")
     first = server()
     count_after("managed store", keys)
@@ -179,7 +193,7 @@ def check_the_managed_store():
     assert call("redis-cli", "-s", data / "server.sock", "config", "get", "maxmemory").split()[1] == str(100 << 20)
     call("systemctl", "enable", "--now", "kvferry-backup.timer")
     call("systemctl", "start", "kvferry-backup.service")
-    call("kvferry", "ring", "restore", "--check", *Path("/var/lib/kvferry-backup").glob("???.kvb"))
+    call("kvferry", "ring", "restore", "--check", CONSOLE, *Path("/var/lib/kvferry-backup").glob("???.kvb"))
     upgrade_in_place(lambda: install(2))
     assert server() == first
     count_after("reload and package upgrade of a managed node", keys)
@@ -256,6 +270,7 @@ def main():
         check_the_package()
         check_other_places_for_the_snapshot()
         check_the_managed_store()
+        check_an_address_that_comes_late()
         check_units_of_other_types()
         check_the_source_install()
         print("scenario: passed")

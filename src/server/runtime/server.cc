@@ -10,6 +10,7 @@
 #include "config/access_reader.h"
 #include "core/admin/admin_server.h"
 #include "core/admin/nutcracker_stats.h"
+#include "core/base/file.h"
 #include "core/protocol/http/query.h"
 #include "server/runtime/listeners/descriptor_plan.h"
 #include "server/runtime/management/key_report.h"
@@ -38,6 +39,20 @@ ring::ConsoleProtection console_protection(const config::ProcessOptions& process
           .token_path = token.kind == config::Secret::Kind::File ? token.text : "",
           .tls = admin.tls(),
           .has_passwords = !process.users.empty() || !process.acl_file.empty()};
+}
+
+/// A node keeps its console while its configuration file changes, so kvferry-deploy and the
+/// backup's unit read the address from a file beside the takeover socket.
+void publish_console_address(const Configuration& running, base::Log& log) {
+  const std::string& socket = running.model.process.takeover_socket;
+  if (!running.node || socket.empty()) {
+    return;
+  }
+  const std::string line = running.node->admin_listen.to_string() + "\n";
+  if (const auto written = base::replace_file(socket + ".console", line); !written) {
+    log.write(base::LogLevel::Error, "admin", "cannot record the address of the console",
+              {{"error", written.error().text()}});
+  }
 }
 
 /// Each request reads the current state of `model`, `pools` and `ring`.
@@ -233,8 +248,10 @@ base::Result<void> Server::start() {
   if (!started) {
     succession_.abandon(started.error());
     log().flush();  // The caller's report of the error should follow the lines that led to it.
+    return started;
   }
-  return started;
+  publish_console_address(running_, log());
+  return {};
 }
 
 base::Result<void> Server::run() {
