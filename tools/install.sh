@@ -35,10 +35,10 @@ test="python3-pytest-xdist etcd-server dnsmasq-base memcached nutcracker libmemc
   php-predis libhiredis-dev ca-certificates openssl procps util-linux iproute2 nftables prometheus python3-matplotlib
   python3-celery python3-rq python3-django-redis ruby-sidekiq haproxy prometheus-redis-exporter curl
   python3-flask-limiter php-illuminate-cache php-illuminate-redis ruby-actioncable
-  chromium chromium-driver python3-selenium
+  chromium chromium-driver python3-selenium openssh-client openssh-server
   $packaging skopeo umoci lintian systemd logrotate man-db zsh python3-yaml"
 # What tests/systemd/run needs beyond that. Debian has user-mode Linux only for x86.
-guest="adduser kmod redis-server"
+guest="adduser iproute2 kmod redis-server"
 [ "$(uname -m)" != x86_64 ] || guest="$guest user-mode-linux"
 
 is_installed() {

@@ -11,6 +11,7 @@ from pathlib import Path
 from support.certificates import Authority
 from support.dnode_wire import REQUEST, Codec, Frame
 from support.kvferry import program
+from support.packaged_hosts import SSH_PORT
 from support.pod_cluster import WAIT_SECONDS
 from support.process import Process, wait_for
 from support.redis import RedisWire, request
@@ -28,7 +29,7 @@ OWN_PORT = 20000
 
 def listening_ports(host) -> set:
     assert host.run("ss", "-Hlun") == "", "no UDP port is open"
-    ports = {int(line.split()[3].rpartition(":")[2]) for line in host.run("ss", "-Hltn").splitlines()}
+    ports = {int(line.split()[3].rpartition(":")[2]) for line in host.run("ss", "-Hltn").splitlines()} - {SSH_PORT}
     assert ports
     return ports
 

@@ -31,7 +31,7 @@ PAUSE_SECONDS = 0.001
 # The workstation loses its network after that many installations.
 FAILING_SSH = """echo %d >left
 ssh() {
-  [[ $* != *"; remote_install "* ]] || { echo $(($(<left) - 1)) >left; [ $(<left) -ge 0 ]; } || return 255
+  [[ $* != *"; remote_reload "* ]] || { echo $(($(<left) - 1)) >left; [ $(<left) -ge 0 ]; } || return 255
   command ssh "$@"
 }
 export -f ssh
@@ -139,6 +139,7 @@ def test_a_ring_of_the_earlier_release_gets_tls_and_can_still_go_back(reader):
 
 def test_an_interrupted_rollout_leaves_a_ring_whose_nodes_can_restart_and_is_finished_by_the_next(reader):
     start_ring(reader, "--open --store durable")
+    reader.type("rm ring/.deployments 10.*/etc/kvferry/.deployment")  # Release 0.8.0 keeps no such records.
     reader.type("kvferry ring init --update ring --tls")
     assert "without naming hosts" in reader.type("! kvferry-deploy ring 10.0.1.2")
     with load_without_errors(reader, [(host, 8102) for host in HOSTS[:2]]):

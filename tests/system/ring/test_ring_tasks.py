@@ -1,8 +1,11 @@
 """Types the runbook's common tasks beside three hosts with TLS and passwords, and lets kvferry-deploy meet trouble."""
 
 import contextlib
+import os
 import re
+import shutil
 import signal
+import subprocess
 import sys
 import threading
 
@@ -14,7 +17,7 @@ from support import namespaces
 from support.guide_reader import GUIDE, RUNBOOK, Reader
 from support.kvferry import ROOT
 from support.managed_ring import SocketWire, kill_servers_in, server_program
-from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts
+from support.packaged_hosts import COMMAND_SECONDS, PackagedHosts, make_ssh_key
 from support.process import wait_for
 from support.ring import engine_in_turn
 
@@ -25,8 +28,8 @@ from check_docs import document_block  # noqa: E402
 HOSTS = ["10.0.1.2", "10.0.2.2", "10.0.3.2"]
 
 
-@pytest.fixture(name="reader")
-def fixture_reader(tmp_path, cleanup, request, monkeypatch):
+@pytest.fixture(name="site")
+def fixture_site(tmp_path, cleanup, request, monkeypatch):
     if refusal := namespaces.refusal():
         pytest.skip(f"no namespaces can be made here ({refusal})")
     monkeypatch.chdir(tmp_path)
@@ -34,6 +37,11 @@ def fixture_reader(tmp_path, cleanup, request, monkeypatch):
     cleanup.add(network.close)
     site = PackagedHosts(tmp_path, network, engine_in_turn(len(request.node.name)))
     cleanup.add(site.stop)
+    return site
+
+
+@pytest.fixture(name="reader")
+def fixture_reader(site):
     reader = Reader(site)
     reader.type("kvferry ring init --store managed --tls --client-tls --passwords 10.0.1.2:a:dc1 10.0.2.2:b:dc1 10.0.3.2:c:dc1")
     reader.follow(document_block(GUIDE, "guide-start"))
@@ -136,7 +144,24 @@ def deploy_failing(reader, words: str = "ring") -> str:
 def crash(reader, host: str):
     reader.type(f"ssh root@{host} 'kill -{signal.SIGKILL.value} $(cat /run/kvferry/pid) && rm /run/kvferry/pid'")
     kill_servers_in(reader.site.folder / host / "var/lib/kvferry/data")
-    (reader.site.folder / host / "unreachable").touch()
+    reader.site.remove_route(host)
+
+
+def installed(reader) -> dict:
+    return {file: file.is_file() and file.read_bytes() for file in reader.site.folder.glob("10.*/etc/kvferry/[!.]*")}
+
+
+def fill(reader):
+    """Writes 4 MB."""
+    with reader.site.hosts[0].entered():
+        client = guide_client()
+        for number in range(8):
+            client.set(number, "x" * 500_000)
+
+
+def wait_until_down(reader, host: str):
+    for other in set(HOSTS) - {host}:
+        reader.type(f"until ssh root@{other} kvferry ring status | grep '{host}:8101 *down'; do sleep .2; done")
 
 
 def test_the_common_tasks_lose_no_job_and_a_replacement_gets_all_their_results(reader, tmp_path, monkeypatch):
@@ -166,6 +191,9 @@ def test_the_common_tasks_lose_no_job_and_a_replacement_gets_all_their_results(r
             do_task(reader, commands, edit)
             assert not set(before) & set(pids(reader))
             queue.wait_progress()
+        before = pids(reader)
+        reader.type(document_block(RUNBOOK, "task-restart-by-hand"))
+        assert not set(before) & set(pids(reader))
         assert all(b"redis_version:8." in ask_server(reader, host, "INFO", "server") for host in HOSTS)
         assert "kvferry_ring_backup_age_seconds " in reader.type("ssh root@10.0.1.2 curl -s 127.0.0.1:22222/metrics")
         reader.type("ssh root@10.0.1.2 kvferry ring restore --check --token-file /etc/kvferry/admin.pw "
@@ -191,10 +219,7 @@ def test_the_admin_token_is_accepted_only_with_tls(reader):
 
 
 def test_a_rollout_that_meets_a_wrong_file_or_a_dead_host_changes_nothing(reader, tmp_path):
-    def installed() -> dict:
-        return {file: file.is_file() and file.read_bytes() for file in tmp_path.glob("10.*/etc/kvferry/*")}
-
-    before, first_pids = installed(), pids(reader)
+    before, first_pids = installed(reader), pids(reader)
     shared = (tmp_path / "ring/shared.yml").read_text()
     with running_queue(reader.site) as queue:
         for diff, messages in [
@@ -204,47 +229,121 @@ def test_a_rollout_that_meets_a_wrong_file_or_a_dead_host_changes_nothing(reader
         ]:
             reader.edit(diff)
             output = deploy_failing(reader)
-            assert all(message in output for message in messages) and installed() == before, output
+            assert all(message in output for message in messages) and installed(reader) == before, output
             (tmp_path / "ring/shared.yml").write_text(shared)
 
         reader.edit('   users:\n+  - "user ops on >hunter2 allkeys +@all"')
         output = reader.type("kvferry-deploy --dry-run ring")
         assert '10.0.3.2: +  - "user ops on >*** allkeys +@all"' in output and "hunter2" not in output
-        assert installed() == before and "hunter2" not in (tmp_path / "ring/10.0.1.2/kvferry.yml").read_text()
+        assert installed(reader) == before and "hunter2" not in (tmp_path / "ring/10.0.1.2/kvferry.yml").read_text()
         queue.wait_progress()
         assert queue.errors == []
 
         crash(reader, HOSTS[2])
-        assert "cannot reach 10.0.3.2 with ssh" in deploy_failing(reader) and installed() == before
+        assert "cannot reach 10.0.3.2 with ssh" in deploy_failing(reader) and installed(reader) == before
         reader.type("kvferry-deploy ring 10.0.1.2 10.0.2.2")
         assert ask(reader, HOSTS[0], "hunter2", "ping", "ops") == "PONG\n"
-        reader.type("for n in 1 2; do until ssh root@10.0.$n.2 kvferry ring status | grep '8101 *down'; do sleep .2; done; done")
+        wait_until_down(reader, HOSTS[2])
         output = deploy_failing(reader, "--restart --wait 1 ring 10.0.1.2 10.0.2.2")
         assert "cannot spare it" in output and "next: start the node on 10.0.3.2" in output
+        by_hand = document_block(RUNBOOK, "task-restart-by-hand").replace("--wait 300", "--wait 1")
+        assert "next: start the node on 10.0.3.2" in reader.type(f"if {by_hand} then exit 1; fi")
         assert [(tmp_path / host / "run/kvferry/pid").read_text() for host in HOSTS[:2]] == first_pids[:2]
         queue.wait_progress()
 
 
-def test_a_harmful_setting_reaches_one_node_and_is_put_back(reader):
-    with reader.site.hosts[0].entered():
-        client = guide_client()
-        for number in range(8):
-            client.set(number, "x" * 500_000)
-    reader.edit(" ring:\n+  managed_config: [maxmemory 2mb]")
-    output = deploy_failing(reader, "--wait 3 ring")
-    assert "has got its earlier files back" in output and "full" in output and ": reloaded" not in output, output
+@pytest.mark.parametrize("step, further_line", [("reload", ""), ("restart", "\n+  timeout: 3000")], ids=["reload", "restart"])
+def test_a_harmful_setting_reaches_one_node_and_is_put_back(reader, step, further_line):
+    fill(reader)
+    before, first_pids = installed(reader), pids(reader)
+    reader.edit(" ring:\n+  managed_config: [maxmemory 2mb]" + further_line)
+    output = deploy_failing(reader, "--wait 5 ring")
+    assert output.count(f"healthy before the {step}, and has not been since, so this node has got its earlier files") == 1, output
+    assert "full" in output and f": {step}ed" not in output, output
+    assert installed(reader) == before and len(set(first_pids) - set(pids(reader))) == (step == "restart")
+    reader.type("ssh root@10.0.1.2 kvferry ring status --wait 60")
     for host in HOSTS:
         assert ask_server(reader, host, "CONFIG", "GET", "maxmemory")[1] == b"0"
-        assert "2mb" not in (reader.site.folder / host / "etc/kvferry/kvferry.yml").read_text()
-    reader.type("sed -i s/2mb/2gb/ ring/shared.yml && ssh root@10.0.1.2 kvferry ring status --wait 60 && kvferry-deploy ring")
+    assert reader.type("sed -i s/2mb/2gb/ ring/shared.yml && kvferry-deploy ring").count(f": {step}ed") == 3
+
+
+@pytest.mark.slow
+def test_a_node_is_not_restarted_with_its_earlier_files_if_another_has_failed_meanwhile(reader):
+    fill(reader)
+    before, leader = installed(reader), leader_of(reader)
+    first = next(host for host in HOSTS if host != leader)
+    reader.edit(" ring:\n+  managed_config: [maxmemory 2mb]\n+  timeout: 3000")
+    output = reader.type(f"""pid() {{ cat {first}/run/kvferry/pid 2>/dev/null; }}; old=$(pid)
+                         kvferry-deploy --wait 20 ring &
+                         until new=$(pid) && [[ -n $new && $new != $old ]]; do sleep 0.05; done
+                         ssh root@{leader} systemctl stop kvferry
+                         ! wait $! && [ $(pid) = $new ]""")
+    assert "the ring cannot spare this node" in output and installed(reader) == before, output
+
+
+def test_a_node_that_does_not_start_with_its_new_files_gets_the_earlier_ones_back(reader):
+    before, first_pids = installed(reader), pids(reader)
+    reader.edit(" ring:\n+  stats_listen: 127.0.0.1:22")  # The host's sshd has that port.
+    output = deploy_failing(reader)
+    assert "stats_listen: " in output and "earlier files back" in output and "the ring is healthy again" in output, output
+    assert installed(reader) == before and len(set(first_pids) - set(pids(reader))) == 1
+
+
+def test_with_one_node_down_a_deployment_stops_no_second_one_but_repairs_the_first(reader, tmp_path):
+    fill(reader)
+    shared, first_pids = (tmp_path / "ring/shared.yml").read_text(), pids(reader)
+    reader.type("ssh root@10.0.3.2 systemctl stop kvferry")
+    wait_until_down(reader, HOSTS[2])
+    reader.edit(" ring:\n+  managed_config: [maxmemory 2mb]")
+    output = deploy_failing(reader, "ring 10.0.1.2 10.0.2.2")
+    assert output.count("has refused writes since the reload") == 1 and ": reloaded" not in output, output
+    assert [ask_server(reader, host, "CONFIG", "GET", "maxmemory")[1] for host in HOSTS[:2]] == [b"0"] * 2
+
+    # The node starts, but without TLS it reaches no other.
+    (tmp_path / "ring/shared.yml").write_text(shared)
+    reader.edit(document_block(RUNBOOK, "task-setting"))
+    file = tmp_path / "ring" / HOSTS[2] / "kvferry.yml"
+    tls = "".join(re.findall(r"  peer_tls.*\n", file.read_text()))
+    file.write_text(file.read_text().replace(tls, ""))
+    output = deploy_failing(reader, "--wait 1 ring")
+    assert "10.0.3.2: started" in output and "cannot spare it" in output and pids(reader)[:2] == first_pids[:2], output
+    assert "timeout" not in (tmp_path / HOSTS[0] / "etc/kvferry/kvferry.yml").read_text()
+
+    file.write_text(file.read_text().replace("  timeout: 3000\n", "  timeout: 3001\n" + tls))
+    output = reader.type("kvferry-deploy ring")
+    assert re.findall(r"(?m): (started|restarted)$", output) == ["started", "restarted", "restarted"], output
+
+    reader.type("for n in 1 2 3; do ssh root@10.0.$n.2 systemctl stop kvferry; done")
+    assert reader.type("kvferry-deploy ring").count(": started") == 3
+    assert ask(reader, HOSTS[2], (tmp_path / "ring/app.pw").read_text().strip(), "strlen 7") == "(integer) 500000\n"
 
 
 def test_an_older_copy_of_the_directory_is_refused_unless_it_is_forced(reader, tmp_path):
     revoked = (tmp_path / "ring/app.pw").read_text().strip()
-    reader.type("cp -a ring copy && kvferry-deploy copy && echo second > ring/app.pw && kvferry-deploy ring")
-    assert "from another copy" in deploy_failing(reader, "copy") and "WRONGPASS" in ask(reader, HOSTS[0], revoked, "ping")
+    reader.type("cp -a ring copy && cp -a ring bare && rm bare/.deployments && kvferry-deploy copy")
+    reader.type("kvferry ring init --from ring --out grown 10.0.4.2:d:dc1 && kvferry-deploy --dry-run grown")
+    reader.type("echo second > ring/app.pw && kvferry-deploy ring")
+    before = installed(reader)
+    for words in ("copy", "bare", "grown", "grown 10.0.4.2"):
+        assert "from another copy" in deploy_failing(reader, words) and installed(reader) == before
     reader.type("kvferry-deploy --force copy")
     assert ask(reader, HOSTS[0], revoked, "ping") == "PONG\n" and "from another copy" in deploy_failing(reader)
+
+
+def test_files_that_no_deployment_has_recorded_are_replaced_only_by_the_directory_that_has_them(reader, tmp_path):
+    """Release 0.8.0 installs the files like this, and keeps no record on the hosts or in the directory."""
+    reader.type("rm ring/.deployments 10.*/etc/kvferry/.deployment && cp -a ring copy")
+    reader.type("echo second > ring/app.pw && kvferry ring init --update ring && rm {ring,copy}/.copies.applied")
+    reader.type("for host in 10.*; do cat ring/app.pw > $host/etc/kvferry/app.pw; done")
+    assert "has files that copy has not installed (app.pw)" in deploy_failing(reader, "copy")
+
+    reader.edit(" ring:\n+  managed_config: [maxmemory 2gb]")
+    reader.type("kvferry-deploy ring 10.0.1.2 && kvferry-deploy ring")
+    assert ask(reader, HOSTS[2], "second", "ping") == "PONG\n"
+
+    (tmp_path / HOSTS[1] / "etc/kvferry/app.pw").write_text("third\n")
+    assert "10.0.2.2 has files that ring has not installed (app.pw)" in deploy_failing(reader)
+    reader.type("echo third > ring/app.pw && kvferry-deploy --dry-run ring")
 
 
 def test_the_check_gets_the_private_environment_of_the_service_without_running_it(reader, tmp_path):
@@ -261,42 +360,81 @@ def test_the_check_gets_the_private_environment_of_the_service_without_running_i
     assert "/etc/kvferry/environment:2: " in output and "hunter2" not in output
 
 
-def test_a_new_console_port_restarts_one_node_at_a_time(reader):
+def test_a_new_console_port_restarts_one_node_at_a_time_and_the_backup_finds_it(reader):
     reader.edit(" ring:\n+  stats_listen: 127.0.0.1:22223")
     output = reader.type("kvferry-deploy ring")
     assert output.count(": restarted") == 3 and ": started" not in output, output
     reader.type("ssh root@10.0.1.2 sed -i s/22223/22224/ /etc/kvferry/kvferry.yml")
+    reader.follow(document_block(RUNBOOK, "task-nightly"))
+    reader.type("ssh root@10.0.1.2 'ls /var/lib/kvferry-backup/*.kvb'")
     before = pids(reader)
+    assert reader.type("kvferry-deploy --force ring").count(": reloaded") == 3
+    reader.type("ssh root@10.0.1.2 'echo 127.0.0.1:22224 > /run/kvferry/takeover.sock.console'")
     assert "kvferry runs, but gives no report" in deploy_failing(reader) and pids(reader) == before
 
 
-def test_the_advice_fits_the_error_of_ssh(reader, tmp_path):
-    for error, advice in {"Host key verification failed.": "Verify that host's key", "": "or replace it",
-                          "root@10.0.2.2: Permission denied (publickey).": "Let root log in"}.items():
-        (tmp_path / HOSTS[1] / "unreachable").write_text(error)
-        output = deploy_failing(reader)
-        assert advice in output and error in output, output
+def test_the_advice_fits_the_error_of_ssh_and_a_forced_terminal_does_no_harm(site, tmp_path):
+    def check(error: str, advice: str):
+        output = site.run("! kvferry-deploy ring")
+        assert error in output and "cannot reach 10.0.1.2 with ssh. " + advice in output, output
+        assert not list((tmp_path / HOSTS[0] / "etc/kvferry").iterdir())
+
+    site.run("kvferry ring init --store memory 10.0.1.2:a:dc1")
+    known_hosts, config = site.ssh_folder / "known_hosts", site.ssh_folder / "config"
+    authorized_keys = tmp_path / HOSTS[0] / "etc/ssh/authorized_keys"
+    other_key = make_ssh_key(tmp_path / "other")
+    for file, text, error, advice in [
+        (known_hosts, "", "Host key verification failed", "Verify that host's key"),
+        (known_hosts, f"{HOSTS[0]} {other_key}", "ssh-keygen -f", "Its key has changed"),
+        (authorized_keys, other_key, "Permission denied (publickey)", "Let root log in"),
+        (config, "Port 2222\n" + config.read_text(), "Connection refused", "Start its ssh server"),
+    ]:
+        right = file.read_text()
+        file.write_text(text)
+        check(error, advice)
+        file.write_text(right)
+    site.remove_route(HOSTS[0])
+    check("No route to host", "Start that host, or replace it")
+    site.hosts[0].ip("route delete " + HOSTS[0])
+
+    config.write_text("RequestTTY force\n" + config.read_text())
+    assert "the ring is healthy" in site.run("kvferry-deploy ring")
+
+
+@pytest.mark.parametrize("server", ["redis-server", "valkey-server"])
+def test_the_upgrade_of_the_server_works_if_apt_knows_only_one_of_them(tmp_path, server):
+    """The real apt-get simulates the command on a list of packages that has only that server."""
+    (tmp_path / "empty/lists/partial").mkdir(parents=True)
+    (tmp_path / "status").write_text(f"Package: {server}\nStatus: install ok installed\nVersion: 1\nArchitecture: all\n")
+    (tmp_path / "apt.conf").write_text("".join(f'Dir::{name} "{tmp_path}/empty";' for name in ("State", "Cache", "Etc"))
+                                       + f'Dir::State::status "{tmp_path}/status"; APT::Get::Simulate "true";')
+    if not shutil.which("apt-get"):
+        pytest.skip("this system has no apt-get")
+    command = re.search(r'ssh root@\$host "(.*)"', document_block(RUNBOOK, "task-server"))[1]
+    done = subprocess.run(["sh", "-c", command], env={**os.environ, "APT_CONFIG": str(tmp_path / "apt.conf"), "LC_ALL": "C"},
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and f"{server} is already the newest version" in done.stdout, done.stdout + done.stderr
 
 
 def test_a_rollout_goes_on_after_an_interruption_and_after_a_node_that_does_not_rejoin(reader, tmp_path):
     with running_queue(reader.site) as queue:
         leader = leader_of(reader)
         reader.edit(document_block(RUNBOOK, "task-setting"))
-        output = reader.type("set -m; kvferry-deploy ring & set +m; "
-                             "until ls 10.*/etc/kvferry/.restarting 2>/dev/null; do sleep 0.01; done; kill -- -$!; ! wait $!")
+        output = reader.type("pids() { cat 10.*/run/kvferry/pid; }; before=$(pids); set -m; kvferry-deploy ring & set +m; "
+                             'while [ "$(pids)" = "$before" ]; do sleep 0.01; done; kill -- -$!; ! wait $!')
         assert "interrupted" in output and "Run this command again" in output
-        queue.wait_progress()
         output = reader.type("kvferry-deploy ring")
-        assert re.findall(r"(\S+): restarted", output)[-1] == leader, output
-        assert "restarted" not in reader.type("kvferry-deploy ring")
+        assert re.findall(r"(\S+): (?:re)?started", output)[1:] == [leader], output
+        assert "started" not in reader.type("kvferry-deploy ring")
+        queue.wait_progress()
 
         file = tmp_path / "ring" / HOSTS[1] / "kvferry.yml"
         right = file.read_text()
         file.write_text(re.sub(r"  peer_tls.*\n", "", right))
-        before = pids(reader)
+        before, files = pids(reader), installed(reader)
         output = deploy_failing(reader, "--wait 3 ring")
-        assert "not healthy after the restart of 10.0.2.2" in output and "the ring is not healthy" in output, output
-        assert [old == new for old, new in zip(before, pids(reader))] == [True, False, True]
+        assert "not healthy after the restart of 10.0.2.2" in output and "connects without TLS" in output, output
+        assert [old == new for old, new in zip(before, pids(reader))] == [True, False, True] and installed(reader) == files
         queue.wait_progress()
         file.write_text(right)
-        assert "10.0.2.2: started" in reader.type("kvferry-deploy ring")
+        assert "started" not in reader.type("ssh root@10.0.2.2 kvferry ring status --wait 60 && kvferry-deploy ring")
