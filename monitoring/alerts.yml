@@ -414,13 +414,22 @@ groups:
           summary: The host or container of ring node {{ $labels.instance }} has nearly no memory left.
           description: All replicas fill together, so the kernel would kill all their servers. Add memory, or set a lower `maxmemory`.
 
-      # A ring that has never been backed up has no such series. Give each ring its own job.
+      # Give each ring its own job.
       - alert: KvferryRingBackupOverdue
         expr: min by (job) (kvferry_ring_backup_age_seconds) > 26 * 3600
         labels: {severity: warning}
         annotations:
           summary: The last backup of ring {{ $labels.job }} is {{ $value | humanizeDuration }} old.
           description: Read `journalctl -u kvferry-backup` on the host that takes the backups, or the log of the backup job.
+
+      # A node exports the age only after a backup through it has succeeded. Delete this rule if your rings need no backups.
+      - alert: KvferryRingBackupMissing
+        expr: group by (job) (kvferry_ring_convergence_state) unless group by (job) (kvferry_ring_backup_age_seconds)
+        for: 26h
+        labels: {severity: warning}
+        annotations:
+          summary: No node of ring {{ $labels.job }} knows of a backup.
+          description: Set up backups, or read `journalctl -u kvferry-backup` on the host that takes them, or the log of the backup job.
 
       - alert: KvferryRingStoreRefusesWrites
         expr: kvferry_ring_store_refuses_writes == 1

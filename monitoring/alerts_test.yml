@@ -531,6 +531,25 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingBackupOverdue", severity="warning", job="late"}', value: 1}
 
+  - name: a ring alerts if it has no backup for a day, because none has succeeded or the node that took them is gone
+    interval: 4m
+    input_series:
+      - {series: 'kvferry_ring_convergence_state{job="never", instance="a", state="serving"}', values: 1x420}
+      - {series: 'kvferry_ring_convergence_state{job="lost", instance="b", state="serving"}', values: 1x420}
+      - {series: 'kvferry_ring_backup_age_seconds{job="lost", instance="c"}', values: 60x5}
+      - {series: 'kvferry_ring_convergence_state{job="new", instance="d", state="serving"}', values: 1x420}
+      - {series: 'kvferry_ring_convergence_state{job="new", instance="e", state="serving"}', values: 1x420}
+      - {series: 'kvferry_ring_backup_age_seconds{job="new", instance="d"}', values: _x360 60x60}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25h
+        exp_samples: []
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 27h
+        exp_samples:
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingBackupMissing", severity="warning", job="never"}', value: 1}
+          - {labels: 'ALERTS{alertstate="firing", alertname="KvferryRingBackupMissing", severity="warning", job="lost"}', value: 1}
+
   - name: a refill alerts with its reason, and doubt alerts if it lasts
     interval: 1m
     input_series:
