@@ -126,6 +126,12 @@ cache:
 
 kvferry expands values after parsing, so a variable cannot add a setting or a list entry. Quote variables inside `[ ]` or `{ }`. A variable may
 contain no control characters, and spaces only if it is the whole value. `config show` prints the results; `config convert` refuses such a file.
+
+## IPv4 and IPv6
+
+A listener serves the family of its address. If the process has the environment variable `KVFERRY_DUAL_STACK=1`, each listener on `0.0.0.0` accepts IPv6
+too, unless the kernel has no IPv6. That includes the admin server and all ports of a ring node, so one file suits every kind of network. Do not
+also listen on `[::]` or `:::` at such a port.
 )";
 
 constexpr std::string_view kErrors = R"(
@@ -180,7 +186,7 @@ Messages show `***` for passwords and the values of unknown settings, and identi
 | W31 | server that is a listener of this process and leads back to its pool |
 | W33 | pattern in place of a key prefix, or `default` inside `map` |
 | W34 | a server with an unknown prefix such as `dsn+`; an error with `check --strict` |
-| W40 | secret in a file that others can read |
+| W40 | secret in a file that others can read; a file of root may be readable by the process's own group |
 | W41 | certificate or CA that is invalid or expires within 14 days (for peers, seed providers and scripts, `check` only) |
 | W42 | users exist, but anonymous local clients may do everything |
 | W43 | users exist, so a listener of `lua` refuses memcached clients |

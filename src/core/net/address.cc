@@ -32,6 +32,18 @@ std::uint32_t scope_of(const std::string& zone) noexcept {
 Address::Address(const sockaddr* address, socklen_t length)
     : size_(std::min(length, static_cast<socklen_t>(sizeof(storage_)))) {
   std::memcpy(&storage_, address, size_);
+  // A dual-stack socket reports an IPv4 peer as ::ffff:10.0.0.1. That peer must compare and print
+  // as it does on an IPv4 socket.
+  const auto v6 = copy_as<sockaddr_in6>(storage_);
+  if (family() == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) {
+    sockaddr_in v4{};
+    v4.sin_family = AF_INET;
+    v4.sin_port = v6.sin6_port;
+    v4.sin_addr.s_addr = v6.sin6_addr.s6_addr32[3];
+    storage_ = {};
+    size_ = sizeof(v4);
+    std::memcpy(&storage_, &v4, size_);
+  }
 }
 
 base::Result<Address> Address::from_ip(std::string_view host, std::uint16_t port) {

@@ -2,10 +2,12 @@
 
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string>
+#include <string_view>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -76,16 +78,48 @@ int bind_unix(int fd, const Address& address, unsigned mode) noexcept {
   return chmod(address.to_string().c_str(), mode) == 0 ? 0 : errno;
 }
 
+int option_of(int fd, int level, int name) noexcept {
+  int value = -1;
+  socklen_t size = sizeof(value);
+  return getsockopt(fd, level, name, &value, &size) == 0 ? value : -1;
+}
+
+/// Whether a listener on 0.0.0.0 accepts IPv6 too. See configuration.md, "IPv4 and IPv6".
+bool wants_dual_stack() noexcept {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): The process never changes its environment.
+  const char* const value = std::getenv("KVFERRY_DUAL_STACK");
+  return value != nullptr && std::string_view(value) == "1";
+}
+
+Address any_address(int family, std::uint16_t port) noexcept {
+  return *Address::from_ip(family == AF_INET ? "0.0.0.0" : "::", port);
+}
+
+/// Returns a socket to bind to `address`. For a dual-stack listener that is an IPv6 socket, unless
+/// the kernel has no IPv6.
+Fd socket_to_bind(const Address& address) noexcept {
+  if (wants_dual_stack() && address == any_address(AF_INET, address.port())) {
+    Fd both(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (both.is_set() || errno != EAFNOSUPPORT) {
+      return both;
+    }
+  }
+  return Fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+}
+
 int bind_tcp(int fd, const Address& address, bool reuse_port) noexcept {
   set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (reuse_port && !set_option(fd, SOL_SOCKET, SO_REUSEPORT, 1)) {
     return errno;
   }
-  if (address.family() == AF_INET6) {
-    // This lets listeners on [::] and 0.0.0.0 share a port.
-    set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
+  const int family = option_of(fd, SOL_SOCKET, SO_DOMAIN);
+  const bool is_dual_stack = family == AF_INET6 && address.family() == AF_INET;
+  if (family == AF_INET6) {
+    // With IPV6_V6ONLY, listeners on [::] and 0.0.0.0 can share a port.
+    set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, is_dual_stack ? 0 : 1);
   }
-  return ::bind(fd, address.get(), address.size()) == 0 ? 0 : errno;
+  const Address bound = is_dual_stack ? any_address(AF_INET6, address.port()) : address;
+  return ::bind(fd, bound.get(), bound.size()) == 0 ? 0 : errno;
 }
 
 /// Calls `bind`, which returns an errno value, and retries on EADDRINUSE shortly after startup. The
@@ -109,7 +143,12 @@ Address local_address(int fd) noexcept {
   if (getsockname(fd, reinterpret_cast<sockaddr*>(&storage), &size) != 0) {
     return {};
   }
-  return {reinterpret_cast<const sockaddr*>(&storage), size};
+  const Address own(reinterpret_cast<const sockaddr*>(&storage), size);
+  // A dual-stack listener keeps its configured address, by which a reload or a successor finds it.
+  const bool is_dual_stack = own.family() == AF_INET6 && wants_dual_stack() &&
+                             own == any_address(AF_INET6, own.port()) &&
+                             option_of(fd, IPPROTO_IPV6, IPV6_V6ONLY) == 0;
+  return is_dual_stack ? any_address(AF_INET, own.port()) : own;
 }
 
 base::Result<int> open_listening_socket(const Address& address, const ListenOptions& options) {
@@ -117,7 +156,7 @@ base::Result<int> open_listening_socket(const Address& address, const ListenOpti
     return ListenerRegistry::of_process().claim(address, options);
   }
   const std::string what = "cannot listen on " + address.to_string();
-  Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  Fd fd = socket_to_bind(address);
   if (!fd.is_set()) {
     return Error::from_errno(what, errno);
   }
@@ -138,7 +177,7 @@ base::Result<void> check_unused(const Address& address) {
   if (ListenerRegistry::of_process().inherited_count(address) != 0) {
     return {};
   }
-  const Fd fd(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const Fd fd = socket_to_bind(address);
   const int error =
       fd.is_set() ? outwait_predecessor([&] { return bind_tcp(fd.get(), address, false); }) : errno;
   if (error != 0) {

@@ -1,7 +1,6 @@
 #include "server/runtime/listeners/listen_keeper.h"
 
 #include <algorithm>
-#include <sys/socket.h>
 #include <unistd.h>
 #include <utility>
 #include <variant>
@@ -12,6 +11,7 @@
 #include "core/base/store_keys.h"
 #include "core/net/listen_address.h"
 #include "core/net/listener_registry.h"
+#include "core/net/socket.h"
 #include "proxy/front/redis/commands/cluster_emulation.h"
 #include "proxy/pool/mcp/mcp_failure.h"
 #include "server/runtime/stores/cache_use.h"
@@ -26,13 +26,6 @@ base::Result<net::Address> listen_address_of(const config::Endpoint& endpoint) {
     return net::Address::from_path(endpoint.path);
   }
   return net::resolve_listen_address(endpoint.host, endpoint.port);
-}
-
-net::Address bound_address(int socket) {
-  sockaddr_storage storage{};
-  socklen_t size = sizeof(storage);
-  getsockname(socket, reinterpret_cast<sockaddr*>(&storage), &size);
-  return {reinterpret_cast<const sockaddr*>(&storage), size};
 }
 
 /// The name of the listeners of `lua` in metrics and messages.
@@ -488,7 +481,7 @@ base::Result<void> ListenSet::open_one(const config::ListenerOptions& options, L
     }
     entry.sockets[i] = *socket;
     if (!plan.address.is_unix()) {
-      plan.address = bound_address(*socket);
+      plan.address = net::local_address(*socket);
     }
   }
   return {};
