@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "config/syntax/scalar.h"
 #include "core/base/text.h"
@@ -210,8 +211,14 @@ Secret parse_secret(std::string_view text) {
 
 bool is_exposed(const Secret& secret) {
   struct stat status{};
-  return secret.kind == Secret::Kind::File && ::stat(secret.text.c_str(), &status) == 0 &&
-         (status.st_mode & (S_IRWXG | S_IRWXO)) != 0;
+  if (secret.kind != Secret::Kind::File || ::stat(secret.text.c_str(), &status) != 0) {
+    return false;
+  }
+  // Kubernetes mounts a secret as a file of root, which the process can read only through its
+  // group. No stricter mode would work there.
+  const bool needs_group = status.st_uid == 0 && ::geteuid() != 0 && status.st_gid == ::getegid();
+  const mode_t harmless = S_IRWXU | (needs_group ? S_IRGRP : 0);
+  return (status.st_mode & ACCESSPERMS & ~harmless) != 0;
 }
 
 }  // namespace kvferry::config
