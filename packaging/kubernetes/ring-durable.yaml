@@ -71,7 +71,9 @@ metadata:
 spec:
   serviceName: kvferry-peers
   replicas: 3  # dyn_seeds names each of them.
-  podManagementPolicy: Parallel
+  # A rollout waits while any pod is down. If `kubectl apply` refuses to change the policy, this command leaves the pods running:
+  # kubectl delete statefulset kvferry --cascade=orphan
+  podManagementPolicy: OrderedReady
   minReadySeconds: 10
   selector:
     matchLabels: {app: kvferry}
@@ -99,6 +101,7 @@ spec:
           image: kvferry:0.8.0
           args: [-c, /config/kvferry.yml, --workers, "2"]
           env:
+            - {name: KVFERRY_DUAL_STACK, value: "1"}  # The listeners on 0.0.0.0 accept IPv6 too.
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
@@ -115,7 +118,7 @@ spec:
             - {name: primary, containerPort: 8104}
             - {name: peer, containerPort: 8101}
             - {name: admin, containerPort: 9115}
-          # A node is not ready while it recovers or lacks a quorum, so a rolling update waits for each replica.
+          # A restarted node is ready only when the next one may stop, so a rolling update keeps the majority.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2
@@ -146,7 +149,7 @@ spec:
         # openssl req -x509 -newkey rsa:2048 -nodes -days 7305 -subj /CN=kvferry-ring -keyout peer.key -out peer.crt
         # kubectl create secret tls kvferry-peer-tls --cert=peer.crt --key=peer.key
         - name: peer-tls
-          secret: {secretName: kvferry-peer-tls}
+          secret: {secretName: kvferry-peer-tls, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

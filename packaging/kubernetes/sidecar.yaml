@@ -45,6 +45,7 @@ spec:
           restartPolicy: Always
           args: [-c, /config/kvferry.yml]
           env:
+            - {name: KVFERRY_DUAL_STACK, value: "1"}  # The probes reach the admin server over IPv6 too.
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             # kubectl create secret generic kvferry-admin --from-literal=token=TOKEN

@@ -6,6 +6,10 @@ imagePullSecrets: []
 # Each pod is a rack with one replica of every key. A running ring cannot change this number through the chart.
 replicas: 3
 
+# With OrderedReady, a rollout waits while any pod is down. With Parallel it does not, but Kubernetes replaces a deleted pod even while an
+# earlier one is down. The default is OrderedReady, except that an installed release keeps its policy.
+podManagementPolicy: ""
+
 # The name of an existing secret with the keys `password`, for clients, and `admin-token`, for the dashboard, metrics and `kvferry ring`.
 # An optional key `second-password` lets you change the password without errors; see `hasSecondPassword`.
 passwordSecret: ""

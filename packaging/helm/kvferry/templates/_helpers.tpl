@@ -16,10 +16,31 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.tls.peerStage | default "require" }}
 {{- end }}
 
+{{/* Kubernetes cannot change the policy of a StatefulSet, so an installed one keeps its own by default. */}}
+{{- define "kvferry.podPolicy" -}}
+{{ .Values.podManagementPolicy | default (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "podManagementPolicy" "OrderedReady") }}
+{{- end }}
+
+{{- define "kvferry.orphanPods" -}}
+kubectl delete statefulset -n {{ .Release.Namespace }} {{ .Release.Name }} --cascade=orphan
+{{- end }}
+
+{{/* Takes a pod, which may be missing, and is empty unless that pod is ready. */}}
+{{- define "kvferry.isReady" -}}
+{{- range dig "status" "conditions" list . }}
+{{- if and (eq .type "Ready") (eq .status "True") (not $.metadata.deletionTimestamp) }}ready{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The secret that the installed pods use with each other. It is empty for a new release, and for pods without TLS. */}}
 {{- define "kvferry.installedPeerSecret" -}}
 {{- $secrets := dict }}
-{{- range dig "spec" "template" "spec" "volumes" list (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
+{{- $volumes := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "template" "spec" "volumes" list }}
+{{- if and (not $volumes) .Release.IsUpgrade }}
+{{- /* The pods outlive their StatefulSet while its policy changes. */}}
+{{- $volumes = lookup "v1" "Pod" .Release.Namespace (printf "%s-0" .Release.Name) | dig "spec" "volumes" list }}
+{{- end }}
+{{- range $volumes }}
 {{- $_ := set $secrets .name (dig "secret" "secretName" "" .) }}
 {{- end }}
 {{- get $secrets "peer-tls" | default (get $secrets "tls") }}

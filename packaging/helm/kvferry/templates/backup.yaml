@@ -32,7 +32,7 @@ spec:
                 {{- end }}
           volumes:
             - name: secrets
-              secret: {secretName: {{ include "kvferry.passwordSecret" $ }}}
+              secret: {secretName: {{ include "kvferry.passwordSecret" $ }}, defaultMode: 0440}
             {{- if $.Values.tls.clients }}
             - name: tls
               secret: {secretName: {{ $.Values.tls.secret }}, items: [{key: ca.crt, path: ca.crt}]}

@@ -1,16 +1,19 @@
 {{- /* The pods restart one at a time, so an upgrade is refused if its pods could not reach the installed ones. */}}
 {{- $own := include "kvferry.ownPeerSecret" . }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- if and $running (ne (int $running.spec.replicas) 0) }}
+{{- $hasOrphans := and .Release.IsUpgrade (not $running) (lookup "v1" "Pod" .Release.Namespace (printf "%s-0" .Release.Name)) }}
+{{- if or $hasOrphans (ne (int (dig "spec" "replicas" 0 $running)) 0) }}
 {{- $installed := include "kvferry.installedPeerSecret" . }}
 {{- $stages := list "none" "accept" "connect" "require" }}
 {{- $numbers := dict "none" 0 "accept" 1 "connect" 2 "require" 3 }}
-{{- $from := dig "metadata" "annotations" "kvferry/peer-tls-stage" (ternary "none" "require" (empty $installed)) $running | get $numbers }}
+{{- $config := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "kvferry.yml" "" }}
+{{- $configured := regexFind "peer_tls_stage: [a-z]+" $config | trimPrefix "peer_tls_stage: " | default "require" }}
+{{- $from := dig "metadata" "annotations" "kvferry/peer-tls-stage" (ternary "none" $configured (empty $installed)) $running | get $numbers }}
 {{- $to := include "kvferry.peerStage" . | get $numbers }}
 {{- if or (gt (sub $to $from) 1) (gt (sub $from $to) 1) }}
 {{- fail (printf "TLS between the running pods is at the stage '%s', and a jump to '%s' would split the ring; upgrade with --set tls.peerStage=%s first. The stages are accept, connect and require" (index $stages $from) (index $stages $to) (index $stages (add $from (ternary 1 -1 (gt $to $from))))) }}
 {{- end }}
-{{- $isRolledOut := and (eq (int (dig "status" "observedGeneration" 0 $running)) (int $running.metadata.generation)) (eq (dig "status" "currentRevision" "" $running) (dig "status" "updateRevision" "" $running)) }}
+{{- $isRolledOut := and (eq (int (dig "status" "observedGeneration" 0 $running)) (int (dig "metadata" "generation" 0 $running))) (eq (dig "status" "currentRevision" "" $running) (dig "status" "updateRevision" "" $running)) }}
 {{- if and (ne $from $to) (ne $from 0) (not $isRolledOut) }}
 {{- fail (printf "some pods may not be at the stage '%s' yet; wait with: kubectl rollout status -n %s statefulset %s" (index $stages $from) .Release.Namespace .Release.Name) }}
 {{- end }}

@@ -10,6 +10,22 @@
 {{- fail (printf "Kubernetes cannot change the volumes of a StatefulSet; keep storage.size=%s and storage.className=%q, and grow each claim with kubectl patch" $size $class) }}
 {{- end }}
 {{- end }}
+{{- $policy := include "kvferry.podPolicy" . }}
+{{- if and $running (ne $policy $running.spec.podManagementPolicy) }}
+{{- fail (printf "Kubernetes cannot change the podManagementPolicy of a StatefulSet; repeat this upgrade after the following command, which leaves the pods running: %s" (include "kvferry.orphanPods" .)) }}
+{{- end }}
+{{- /* With Parallel, Kubernetes replaces the pods from the last to the first, and overlooks an earlier pod that is down. */}}
+{{- if and $running (eq $policy "Parallel") }}
+{{- $down := "" }}
+{{- range until (int $running.spec.replicas) }}
+{{- $name := printf "%s-%d" $.Release.Name . }}
+{{- if not (include "kvferry.isReady" (lookup "v1" "Pod" $.Release.Namespace $name)) }}
+{{- $down = $name }}
+{{- else if $down }}
+{{- fail (printf "the pod %s is not ready, and this upgrade would stop %s too; wait until it is ready, or undo the last upgrade with helm rollback" $down $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,7 +35,7 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-peers
   replicas: {{ .Values.replicas }}
-  podManagementPolicy: Parallel  # No pod is ready without a majority.
+  podManagementPolicy: {{ $policy }}
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -59,6 +75,7 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: KVFERRY_DUAL_STACK, value: "1"}  # The listeners on 0.0.0.0 accept IPv6 too.
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -68,7 +85,7 @@ spec:
             - {name: primary, containerPort: 8104}
             - {name: peer, containerPort: 8101}
             - {name: admin, containerPort: 9115}
-          # A node is not ready while it recovers or lacks a majority, so a rolling update waits for each replica.
+          # A restarted node is ready only when the next one may stop, so a rolling update keeps the majority.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2
@@ -94,14 +111,14 @@ spec:
         - name: config
           configMap: {name: {{ .Release.Name }}}
         - name: secrets
-          secret: {secretName: {{ include "kvferry.passwordSecret" . }}}
+          secret: {secretName: {{ include "kvferry.passwordSecret" . }}, defaultMode: 0440}
         {{- if .Values.tls.secret }}
         - name: tls
-          secret: {secretName: {{ .Values.tls.secret }}}
+          secret: {secretName: {{ .Values.tls.secret }}, defaultMode: 0440}
         {{- end }}
         {{- with include "kvferry.ownPeerSecret" . }}
         - name: peer-tls
-          secret: {secretName: {{ . }}}
+          secret: {secretName: {{ . }}, defaultMode: 0440}
         {{- end }}
         - name: scratch  # A reload tries new settings of the server there.
           emptyDir: {}
