@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs Redis 6.2 and 8.8 and Valkey 9.1 from conda-forge into build/servers, where ./test finds them. Debian has only Redis 7.0.
-# Helm, etcd and Kubernetes' API server go there too.
+# Helm, etcd, and Kubernetes' API server and controller manager go there too.
 #
 # A server that is already there or on the PATH is left alone. If one cannot be installed, this prints the reason and still
 # succeeds, because the tests then only leave out that server.
@@ -21,13 +21,13 @@ install() {
   fi
 }
 
-# The test of the Helm chart needs these three programs.
+# The test of the Helm chart needs these three packages.
 install_chart_tools() {
   [ ! -x build/servers/kubernetes/bin/kube-apiserver ] || return 0
   if ! micromamba create --yes --quiet --no-rc --override-channels -c conda-forge -p "$PWD/build/servers/kubernetes" \
     kubernetes-helm kubernetes-server etcd >/dev/null 2>&1; then
     rm -rf build/servers/kubernetes
-    echo "No test runs the Helm chart, because micromamba is missing or could not install Helm, etcd and Kubernetes' API server."
+    echo "No test runs the Helm chart, because micromamba is missing or could not install Helm, etcd and Kubernetes' servers."
   fi
 }
 

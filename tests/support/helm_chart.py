@@ -6,13 +6,12 @@ import shutil
 import subprocess
 
 import pytest
-import redis
 import yaml
 
 from support.certificates import Authority
 from support.kvferry import ROOT, program
 from support.managed_ring import kill_servers_in
-from support.pod_cluster import DOMAIN, WAIT_SECONDS, Cluster, status_of
+from support.pod_cluster import DOMAIN, Cluster, status_of
 
 CHART = ROOT / "packaging/helm/kvferry"
 TOOLS = ROOT / "build/servers/kubernetes/bin"
@@ -36,22 +35,47 @@ def render(*values) -> dict:
     return {(each["kind"], each["metadata"]["name"]): each for each in yaml.safe_load_all(done.stdout) if each}
 
 
+def secrets(folder) -> dict:
+    """Maps the name of each secret that EVERYTHING names to its files."""
+    authority = Authority(folder / "authority")
+    made = authority.issue("pods", "ring", f"DNS:ring,DNS:*.ring-peers.{DOMAIN}")
+    certificates = {"ca.crt": authority.cert.read_text(), "tls.crt": made.cert.read_text(), "tls.key": made.key.read_text()}
+    return {"passwords": {"password": PASSWORD, "admin-token": "token"}, "certificates": certificates}
+
+
+def write_earlier_chart(folder, *values):
+    """Writes a chart with the objects that release 0.8.0 has made by default, and returns its folder."""
+    objects = render(EVERYTHING[0], "podManagementPolicy=Parallel", *values)
+    data, stateful_set = objects["ConfigMap", "ring"]["data"], objects["StatefulSet", "ring"]
+    data["kvferry.yml"] = re.sub(r" +peer_tls_.*\n", "", data["kvferry.yml"])
+    del objects["Secret", "ring-peer-authority"], stateful_set["metadata"]["annotations"]
+    spec = stateful_set["spec"]["template"]["spec"]
+    for entries in (spec["volumes"], spec["containers"][0]["volumeMounts"]):
+        entries[:] = [each for each in entries if each["name"] != "peer-tls"]
+    (folder / "earlier/templates").mkdir(parents=True)
+    shutil.copy(CHART / "Chart.yaml", folder / "earlier")
+    (folder / "earlier/templates/all.yaml").write_text(yaml.safe_dump_all(objects.values()))
+    return folder / "earlier"
+
+
+def succeeds(done) -> str:
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
 class Release:
     """Each volume is a folder, and the pods' files and arguments name those folders in place of the mount points."""
 
     def __init__(self, cluster: Cluster):
-        self.cluster, self.pods = cluster, {}
+        self.cluster = cluster
         folder = cluster.folder
         cluster.publish({f"ring-{number}.ring-peers": cluster.hosts[number] for number in range(3)})
-        authority = Authority(folder / "authority")
-        made = authority.issue("pods", "ring", f"DNS:ring,DNS:*.ring-peers.{DOMAIN}")
-        certificates = {"ca.crt": authority.cert.read_text(), "tls.crt": made.cert.read_text(), "tls.key": made.key.read_text()}
-        for secret, files in {"passwords": {"password": PASSWORD, "admin-token": "token"}, "certificates": certificates}.items():
+        for secret, files in secrets(folder).items():
             (folder / secret).mkdir()
             for name, text in files.items():
                 (folder / secret / name).write_text(text)
 
-    def start(self, objects: dict, spec: dict, name: str, host, binary=None):
+    def start(self, objects: dict, spec: dict, name: str, host):
         container, = spec["containers"]
         sources = {each["name"]: each.get("secret", {}).get("secretName") for each in spec["volumes"]}
         paths = {each["mountPath"]: self.cluster.folder / (sources.get(each["name"]) or f"{each['name']}-{name}")
@@ -69,16 +93,12 @@ class Release:
         if "/config" in paths:
             (paths["/config"] / "kvferry.yml").write_text(placed(objects["ConfigMap", "ring"]["data"]["kvferry.yml"]))
             self.cluster.cleanup.add(lambda: kill_servers_in(paths["/data"] / "server"))
-        environment = {"PATH": "/usr/bin:/bin", **{each["name"]: name for each in container.get("env", [])}}
-        return self.cluster.start(host, [binary or program(), *map(placed, container["args"])], environment)
+        environment = {"PATH": "/usr/bin:/bin", **{each["name"]: each.get("value", name) for each in container.get("env", [])}}
+        return self.cluster.start(host, [program(), *map(placed, container["args"])], environment)
 
-    def start_pod(self, objects: dict, number: int, binary=None):
+    def start_pod(self, objects: dict, number: int):
         spec = objects["StatefulSet", "ring"]["spec"]["template"]["spec"]
-        self.pods[number] = self.start(objects, spec, f"ring-{number}", self.cluster.hosts[number], binary)
+        self.start(objects, spec, f"ring-{number}", self.cluster.hosts[number])
 
     def is_ready(self, number: int) -> bool:
         return status_of(self.cluster.hosts[number], 9115, "/readyz") == 200
-
-    def client(self, number: int, has_tls: bool = True) -> redis.Redis:
-        return redis.Redis(self.cluster.hosts[number].address, password=PASSWORD, socket_timeout=WAIT_SECONDS, ssl=has_tls,
-                           ssl_ca_certs=self.cluster.folder / "certificates/ca.crt")

@@ -33,6 +33,12 @@ def make_peer_secret(folder: Path, name: str) -> Path:
     return secret
 
 
+def secrets(folder: Path) -> dict:
+    """Maps the name of each secret that the manifests need to its files."""
+    peer_files = {file.name: file.read_text() for file in make_peer_secret(folder, "kvferry-peer-tls").iterdir()}
+    return {"kvferry-admin": {"token": SECRET}, "kvferry-client": {"password": SECRET}, "kvferry-peer-tls": peer_files}
+
+
 class Pod:
     """The containers of a workload that are kvferry or Redis, with the arguments, variables and ConfigMap of its manifest."""
 
@@ -56,7 +62,8 @@ class Pod:
                 text = text.replace(f" {point}/", f" {path}/")
             (folder / file).write_text(text)
         fields = {"metadata.name": name, "metadata.namespace": "shop", None: SECRET}
-        env = {each["name"]: fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")] for each in self.container["env"]}
+        env = {each["name"]: each.get("value") or fields[each["valueFrom"].get("fieldRef", {}).get("fieldPath")]
+               for each in self.container["env"]}
         arguments = [word.replace(mount["mountPath"], str(folder)) for word in self.container["args"]]
         self.servers = []
         for server in (each for each in spec.get("initContainers", []) if each["name"] == "redis"):

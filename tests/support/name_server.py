@@ -23,6 +23,10 @@ def _record(name: str, kind: int, ttl: int, data: bytes) -> bytes:
     return _encode(name) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data
 
 
+def query(name: str, kind: int) -> bytes:
+    return struct.pack(">6H", 1, 0x0100, 1, 0, 0, 0) + _encode(name) + struct.pack(">HH", kind, 1)
+
+
 def srv_data(target: str, port: int) -> bytes:
     return struct.pack(">HHH", 1, 1, port) + _encode(target)
 

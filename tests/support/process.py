@@ -17,7 +17,7 @@ STOP_SECONDS = 20.0
 IDLE_SAMPLES = 10
 
 
-def wait_for(condition, seconds: float, what: str):
+def wait_for(condition, seconds: float, what: str, poll_seconds: float = 0.01):
     """Calls `condition` until it gives something true, which is returned."""
     end = time.monotonic() + seconds
     while True:
@@ -26,7 +26,7 @@ def wait_for(condition, seconds: float, what: str):
             return found
         if time.monotonic() > end:
             raise AssertionError("waited %.1f s in vain: %s" % (seconds, what))
-        time.sleep(0.01)
+        time.sleep(poll_seconds)
 
 
 def wait_idle(*servers):

@@ -24,7 +24,7 @@ ON_BOTH_ENGINES = {
 # These files take longest. They start first, so that no process is left with one of them at the end.
 LONGEST = [
     "test_ring_backlog", "test_ring_job_queues", "test_ring_scale", "test_ring_failover", "test_ring_backup",
-    "test_ring_large_values", "test_ring_backlog_copies",
+    "test_ring_large_values", "test_ring_backlog_copies", "test_chart_rollouts",
     "test_takeover", "test_ring_six", "test_clients_behave_badly", "test_redis_scenario", "test_redis_differential", "test_cases",
     "test_redis_clients", "test_ring_recordings", "test_ring", "test_big_values", "test_convergence_repair", "test_failures",
     "test_redis_cluster_followers", "test_tls", "test_lua_clients", "test_dashboard", "test_range_log_faults",

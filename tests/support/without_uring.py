@@ -21,11 +21,7 @@ class Program(ctypes.Structure):
     _fields_ = [("length", ctypes.c_ushort), ("steps", ctypes.c_void_p)]
 
 
-def refuse_uring():
-    steps = [(LOAD_WORD, 0, 0, 0),  # The number of the system call is the first word of what a filter sees.
-             (JUMP_IF_EQUAL, 0, 1, IO_URING_SETUP),
-             (RETURN, 0, 0, FAIL | errno.ENOSYS),
-             (RETURN, 0, 0, ALLOW)]
+def install_filter(steps: list):
     text = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     program = Program(len(steps), ctypes.cast(text, ctypes.c_void_p))
     libc = ctypes.CDLL(None, use_errno=True)
@@ -35,5 +31,8 @@ def refuse_uring():
 
 
 if __name__ == "__main__":
-    refuse_uring()
+    install_filter([(LOAD_WORD, 0, 0, 0),  # The number of the system call is the first word of what a filter sees.
+                    (JUMP_IF_EQUAL, 0, 1, IO_URING_SETUP),
+                    (RETURN, 0, 0, FAIL | errno.ENOSYS),
+                    (RETURN, 0, 0, ALLOW)])
     os.execvp(sys.argv[1], sys.argv[1:])

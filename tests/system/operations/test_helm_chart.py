@@ -1,23 +1,20 @@
-"""Lints the Helm chart, lets a Kubernetes API server on loopback validate it, and runs its pods as plain processes."""
+"""Lints the Helm chart, lets Kubernetes' own servers judge its upgrades, and runs its backup job.
 
-import contextlib
-import json
+test_chart_rollouts.py has the tests in which those servers drive running pods.
+"""
+
 import re
-import subprocess
-import threading
+import time
 
 import pytest
-import redis
-import yaml
 
-from support.helm_chart import CHART, EVERYTHING, Release, helm, render, tool
+from support import manifests
+from support.helm_chart import CHART, EVERYTHING, Release, helm, render, succeeds, write_earlier_chart
+from support.kubernetes.control_plane import ControlPlane
+from support.kubernetes.network import ClusterNetwork
 from support.kvferry import ROOT, program, run
 from support.pod_cluster import DOMAIN, WAIT_SECONDS, Cluster, status_of
 from support.process import wait_for
-from support.releases import OLD_BINARY
-
-STATEFUL_SET = "apis/apps/v1/namespaces/default/statefulsets/ring"
-SECRETS = "api/v1/namespaces/default/secrets"
 
 
 @pytest.mark.parametrize("values", [EVERYTHING[:1], [*EVERYTHING, "monitoring.enabled=true", "replicas=5", "memoryMiB=2000000"]])
@@ -41,170 +38,144 @@ def test_a_wrong_value_is_refused(value, message):
 
 @pytest.fixture(name="api")
 def fixture_api(tmp_path, cleanup):
-    """Runs an API server without controllers, and the test on its host."""
-    cluster = Cluster(tmp_path, cleanup)
-    host, key = cluster.hosts[0], tmp_path / "accounts.key"
-    subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
-    (tmp_path / "tokens").write_text("token,admin,admin,system:masters\n")
-    (tmp_path / "kubeconfig").write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": {"token": "token"}}],
-        "clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:6443", "insecure-skip-tls-verify": True}}],
-        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
-    cluster.start(host, [tool("etcd"), "--data-dir", tmp_path / "etcd", "--unsafe-no-fsync",
-                         "--listen-peer-urls=http://127.0.0.1:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380",
-                         "--initial-cluster=default=http://127.0.0.1:2380", "--listen-client-urls=http://127.0.0.1:2379",
-                         "--advertise-client-urls=http://127.0.0.1:2379"])
-    cluster.start(host, [tool("kube-apiserver"), "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1",
-                         f"--advertise-address={host.address}", f"--cert-dir={tmp_path}", f"--token-auth-file={tmp_path}/tokens",
-                         f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}",
-                         "--service-account-issuer=test", "--service-cluster-ip-range=10.96.0.0/24"])
-
-    with host.entered():
-        wait_for(lambda: call_api("readyz") == "ok", WAIT_SECONDS, "it is ready")
-        yield lambda *values, chart=CHART: helm("upgrade", "--install", "ring", chart, "--kubeconfig", tmp_path / "kubeconfig",
-                                                values=values)
+    return ControlPlane(ClusterNetwork(tmp_path, cleanup))
 
 
-def call_api(path: str, method: str = "GET", body=None) -> str:
-    kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
-    return subprocess.run(["curl", "-fsk", "-X", method, "-H", "Authorization: Bearer token", "-H", "Content-Type: " + kind,
-                           *(["-d", json.dumps(body)] if body else []), "https://127.0.0.1:6443/" + path],
-                          capture_output=True, text=True, check=False).stdout
-
-
-def finish_rollout():
-    generation = json.loads(call_api(STATEFUL_SET))["metadata"]["generation"]
+def finish_rollout(api):
+    """Stands in for the controller, in a test that runs none."""
+    generation = api.get("StatefulSet", "ring")["metadata"]["generation"]
     status = {"observedGeneration": generation, "replicas": 3, "currentRevision": "same", "updateRevision": "same"}
-    assert call_api(STATEFUL_SET + "/status", "PATCH", {"status": status})
-
-
-def succeeds(done):
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
-def without_peer_tls(objects: dict) -> dict:
-    """Returns the objects as release 0.8.0 of the chart has made them by default."""
-    data, stateful_set = objects["ConfigMap", "ring"]["data"], objects["StatefulSet", "ring"]
-    data["kvferry.yml"] = re.sub(r" +peer_tls_.*\n", "", data["kvferry.yml"])
-    del objects["Secret", "ring-peer-authority"], stateful_set["metadata"]["annotations"]
-    spec = stateful_set["spec"]["template"]["spec"]
-    for entries in (spec["volumes"], spec["containers"][0]["volumeMounts"]):
-        entries[:] = [each for each in entries if each["name"] != "peer-tls"]
-    return objects
+    assert api.call("PATCH", "StatefulSet", "ring/status", {"status": status})
 
 
 def test_an_api_server_accepts_an_installation_and_an_upgrade_keeps_the_authority(api):
-    def peer_files():
-        text = json.loads(call_api("api/v1/namespaces/default/configmaps/ring"))["data"]["kvferry.yml"]
-        return re.findall("peer_tls_.*", text), json.loads(call_api(SECRETS + "/ring-peer-authority"))["data"]
+    def settings():
+        return api.get("ConfigMap", "ring")["data"]["kvferry.yml"]
 
-    succeeds(api(EVERYTHING[0]))
+    def peer_files():
+        return re.findall("peer_tls_.*", settings()), api.get("Secret", "ring-peer-authority")["data"]
+
+    succeeds(api.upgrade(EVERYTHING[0]))
     first = peer_files()
-    succeeds(api(*EVERYTHING, "memoryMiB=4096"))
+    succeeds(api.upgrade(*EVERYTHING, "memoryMiB=4096"))
     assert peer_files() == first
-    assert "cannot change the replicas" in api(*EVERYTHING, "replicas=5").stderr
+    assert "cannot change the replicas" in api.upgrade(*EVERYTHING, "replicas=5").stderr
     for change in ("storage.size=16Gi", "storage.className=fast"):
-        assert "cannot change the volumes" in api(*EVERYTHING, "memoryMiB=8192", change).stderr
-    assert "maxmemory 2048mb" in call_api("api/v1/namespaces/default/configmaps/ring")
-    succeeds(api(*EVERYTHING, "storage.size=8192Mi"))
-    assert "schedule" in api(*EVERYTHING, "backup.schedules.nightly=never").stderr, "the server validates the objects"
-    assert call_api(SECRETS + "/ring-peer-authority", "DELETE")
-    assert "would split the ring" in api(*EVERYTHING).stderr
+        assert "cannot change the volumes" in api.upgrade(*EVERYTHING, "memoryMiB=8192", change).stderr
+    assert "--cascade=orphan" in api.upgrade(*EVERYTHING, "memoryMiB=8192", "podManagementPolicy=Parallel").stderr
+    assert "maxmemory 2048mb" in settings()
+    succeeds(api.upgrade(*EVERYTHING, "storage.size=8192Mi"))
+    assert "schedule" in api.upgrade(*EVERYTHING, "backup.schedules.nightly=never").stderr, "the server validates the objects"
+    assert api.call("DELETE", "Secret", "ring-peer-authority")
+    assert "would split the ring" in api.upgrade(*EVERYTHING).stderr
 
 
 def test_an_upgrade_does_not_replace_the_authority_of_the_users_secret(api):
     for name, authority in {"certificates": "one", "renewed": "one\ntwo", "other": "three"}.items():
-        assert call_api(SECRETS, "POST", {"metadata": {"name": name}, "stringData": {"ca.crt": authority}})
-    succeeds(api(*EVERYTHING[:2]))
+        api.create({"kind": "Secret", "metadata": {"name": name}, "stringData": {"ca.crt": authority}})
+    succeeds(api.upgrade(*EVERYTHING[:2]))
     for secret in ("", "other"):
-        assert "would split the ring" in api(EVERYTHING[0], "tls.secret=" + secret).stderr
-    succeeds(api(EVERYTHING[0], "tls.secret=renewed"))
+        assert "would split the ring" in api.upgrade(EVERYTHING[0], "tls.secret=" + secret).stderr
+    succeeds(api.upgrade(EVERYTHING[0], "tls.secret=renewed"))
 
 
 def test_a_release_without_peer_tls_must_take_each_stage_in_turn(api, tmp_path):
-    earlier = tmp_path / "earlier"
-    (earlier / "templates").mkdir(parents=True)
-    (earlier / "Chart.yaml").write_text((CHART / "Chart.yaml").read_text())
-    (earlier / "templates/all.yaml").write_text(yaml.safe_dump_all(without_peer_tls(render(EVERYTHING[0])).values()))
-    succeeds(api(chart=earlier))
-    assert "--set tls.peerStage=accept" in api(EVERYTHING[0]).stderr
-    assert "--set tls.peerStage=connect" in succeeds(api(EVERYTHING[0], "tls.peerStage=accept"))
-    assert "kubectl rollout status" in api(EVERYTHING[0], "tls.peerStage=connect").stderr
-    finish_rollout()
-    assert "--set tls.peerStage=connect" in api(EVERYTHING[0]).stderr
-    succeeds(api(EVERYTHING[0], "tls.peerStage=connect"))
-    finish_rollout()
-    assert "peerStage" not in succeeds(api(EVERYTHING[0]))
-    finish_rollout()
-    assert "--set tls.peerStage=connect" in api(EVERYTHING[0], "tls.peerStage=accept").stderr
+    succeeds(api.upgrade(chart=write_earlier_chart(tmp_path)))
+    assert "--set tls.peerStage=accept" in api.upgrade(EVERYTHING[0]).stderr
+    assert "--set tls.peerStage=connect" in succeeds(api.upgrade(EVERYTHING[0], "tls.peerStage=accept"))
+    assert "kubectl rollout status" in api.upgrade(EVERYTHING[0], "tls.peerStage=connect").stderr
+    finish_rollout(api)
+    assert "--set tls.peerStage=connect" in api.upgrade(EVERYTHING[0]).stderr
+    succeeds(api.upgrade(EVERYTHING[0], "tls.peerStage=connect"))
+    finish_rollout(api)
+    assert "peerStage" not in succeeds(api.upgrade(EVERYTHING[0]))
+    finish_rollout(api)
+    assert "--set tls.peerStage=connect" in api.upgrade(EVERYTHING[0], "tls.peerStage=accept").stderr
 
 
-def start_pods(release: Release, objects: dict, binary=None):
-    for number in range(3):
-        release.start_pod(objects, number, binary)
-    wait_for(lambda: all(map(release.is_ready, range(3))), WAIT_SECONDS, "the pods are ready")
+def set_ready(api, name: str, is_ready: bool) -> str:
+    """Stands in for the kubelet, and returns the pod's id. The pod has been in that state for longer than minReadySeconds."""
+    since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 3600))
+    status = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(is_ready), "lastTransitionTime": since}]}
+    pod = wait_for(lambda: api.call("PATCH", "Pod", name + "/status", {"status": status}), WAIT_SECONDS, name + " exists", 0.2)
+    return pod["metadata"]["uid"]
 
 
-def roll_out(release: Release, objects: dict):
+def pod_ids(api, name: str) -> list:
+    return [pod["metadata"]["uid"] for pod_name, pod in api.all("Pod").items() if pod_name.startswith(name + "-")]
+
+
+def wait_for_controller(api, name: str, ready_pods: int):
+    """The controller reports a generation only after it has acted on it."""
+    def has_acted():
+        found = api.get("StatefulSet", name)
+        status = found["status"]
+        is_current = status.get("observedGeneration") == found["metadata"]["generation"]
+        return is_current and status.get("readyReplicas", 0) <= ready_pods
+    wait_for(has_acted, WAIT_SECONDS, "the controller has seen the change", 0.2)
+
+
+def test_the_controller_stops_no_second_pod_of_the_chart_or_of_a_manifest(api):
+    api.start_controllers()
+    succeeds(api.upgrade(EVERYTHING[0]))
+    names = ["ring"]
+    for file in sorted(manifests.FOLDER.glob("ring*.yaml")):
+        stateful_set = manifests.manifest(file.name)["StatefulSet", "kvferry"]
+        names.append(f"manifest{len(names)}")
+        stateful_set["metadata"]["name"] = names[-1]
+        api.create(stateful_set)
+    for name in names:
+        ids = [set_ready(api, f"{name}-{number}", True) for number in range(3)]
+        wait_for(lambda: api.is_rolled_out(name), WAIT_SECONDS, "all pods are available", 0.2)
+        set_ready(api, name + "-0", False)
+        wait_for_controller(api, name, ready_pods=2)
+        api.call("PATCH", "StatefulSet", name, {"spec": {"template": {"metadata": {"annotations": {"restarted": "now"}}}}})
+        wait_for_controller(api, name, ready_pods=2)
+        assert pod_ids(api, name) == ids
+        set_ready(api, name + "-0", True)
+        wait_for(lambda: ids[2] not in pod_ids(api, name), WAIT_SECONDS, "the rollout goes on", 0.2)
+
+
+def test_an_earlier_release_keeps_its_policy_until_its_pods_are_orphaned(api, tmp_path):
+    api.start_controllers()
+    succeeds(api.upgrade(chart=write_earlier_chart(tmp_path)))
+    values = [EVERYTHING[0], "tls.peerStage=accept"]
+    earlier_ids = [set_ready(api, f"ring-{number}", number != 0) for number in range(3)]
+    assert "ring-0 is not ready, and this upgrade would stop ring-1" in api.upgrade(*values).stderr
+    set_ready(api, "ring-0", True)
+    set_ready(api, "ring-2", False)  # The controller replaces this pod first.
+    assert "kubectl delete statefulset -n shop ring --cascade=orphan" in succeeds(api.upgrade(*values))
     for number in (2, 1, 0):
-        release.pods[number].child.terminate()
-        assert release.pods[number].child.wait(WAIT_SECONDS) == 0
-        release.start_pod(objects, number)
-        wait_for(lambda: release.is_ready(number), WAIT_SECONDS, "the new pod is ready")
+        wait_for(lambda: earlier_ids[number] not in pod_ids(api, "ring"), WAIT_SECONDS, "the pod is replaced", 0.2)
+        set_ready(api, f"ring-{number}", True)
+    ids = pod_ids(api, "ring")
+
+    api.orphan_pods("ring")
+    assert "--set tls.peerStage=connect" in api.upgrade(EVERYTHING[0]).stderr
+    assert "orphan" not in succeeds(api.helm("upgrade", "ring", CHART, "--reuse-values"))
+    wait_for(lambda: api.is_rolled_out("ring"), WAIT_SECONDS, "the new StatefulSet has adopted the pods", 0.2)
+    assert api.get("StatefulSet", "ring")["spec"]["podManagementPolicy"] == "OrderedReady" and pod_ids(api, "ring") == ids
+
+    # The manual's remedy if Kubernetes does not replace a pod, because an earlier one stays down
+    set_ready(api, "ring-0", False)
+    wait_for_controller(api, "ring", ready_pods=2)
+    api.call("DELETE", "Pod", "ring-1")
+    api.orphan_pods("ring")
+    succeeds(api.helm("upgrade", "ring", CHART, "--reuse-values", values=["podManagementPolicy=Parallel"]))
+    assert [ids[0], set_ready(api, "ring-1", True), ids[2]] == pod_ids(api, "ring")
 
 
-@contextlib.contextmanager
-def writing(release: Release, has_tls: bool):
-    """Takes turns among the ready pods, as a Service does. No write may fail, or be missing at the end."""
-    outside, acknowledged, errors, is_ending = release.cluster.hosts[3], [], [], threading.Event()
-
-    def write():
-        clients, job = [release.client(number, has_tls) for number in range(3)], 0
-        with outside.entered():
-            while not is_ending.wait(0.02):
-                job += 1
-                try:
-                    if release.is_ready(job % 3) and clients[job % 3].sadd("jobs", job):
-                        acknowledged.append(b"%d" % job)
-                except redis.RedisError as error:
-                    errors.append(error)
-
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
-        yield
-    finally:
-        is_ending.set()
-        writer.join()
-    with outside.entered():
-        assert acknowledged and set(acknowledged) <= release.client(0, has_tls).smembers("jobs") and errors == []
-
-
-def test_the_pods_keep_every_acknowledged_write_through_an_upgrade(tmp_path, cleanup):
-    release = Release(Cluster(tmp_path, cleanup))
-    before, after = render(*EVERYTHING), render(*EVERYTHING, "memoryMiB=3000")
-    assert len({each["StatefulSet", "ring"]["spec"]["template"]["metadata"]["annotations"]["checksum/config"]
-                for each in (before, after)}) == 2, "a changed setting restarts the pods"
-    start_pods(release, before)
-    with writing(release, has_tls=True):
-        roll_out(release, after)
-    assert "maxmemory 1500mb" in (tmp_path / "data-ring-0/server/server.conf").read_text()
-
-
-@pytest.mark.slow
-def test_pods_without_peer_tls_get_it_under_load(tmp_path, cleanup):
-    release = Release(Cluster(tmp_path, cleanup))
-    start_pods(release, without_peer_tls(render(EVERYTHING[0])), OLD_BINARY)
-    with writing(release, has_tls=False):
-        for stage in ("accept", "connect", "require"):
-            roll_out(release, render(EVERYTHING[0], "tls.peerStage=" + stage))
+def test_a_changed_setting_restarts_the_pods():
+    before, after = (render(*EVERYTHING, f"workers={count}")["StatefulSet", "ring"]["spec"]["template"] for count in (1, 2))
+    assert before["metadata"]["annotations"] != after["metadata"]["annotations"]
 
 
 def test_with_client_tls_the_backup_job_and_prometheus_send_the_token_only_through_tls(tmp_path, cleanup):
     release, objects = Release(Cluster(tmp_path, cleanup)), render(*EVERYTHING, "monitoring.enabled=true")
     outside, first = release.cluster.hosts[3], release.cluster.hosts[0]
-    start_pods(release, objects)
+    for number in range(3):
+        release.start_pod(objects, number)
+    wait_for(lambda: all(map(release.is_ready, range(3))), WAIT_SECONDS, "the pods are ready")
     spec = objects["CronJob", "ring-nightly"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     console = f"ring-0.ring-peers.{DOMAIN}:22222"
     assert console in spec["containers"][0]["args"]
