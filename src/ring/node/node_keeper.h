@@ -119,7 +119,7 @@ class NodeKeeper {
   const std::shared_ptr<RingStats>& figures(std::size_t index) const { return figures_[index]; }
   /// Returns the sum of one counter or gauge over all workers.
   std::uint64_t sum(RingStat figure) const;
-  /// Returns the peers whose names have never had an address, and do not exist according to DNS.
+  /// Returns the peers whose names do not exist according to the last DNS answer.
   PeerSet nonexistent_peers() const;
   /// Returns the counters of gossip events, which are all 0 if gossip is off.
   MembershipCounts gossip_counts() const {
@@ -153,6 +153,12 @@ class NodeKeeper {
     std::unique_ptr<backend::AddressSearch> search;
     /// Whether the last DNS answer said that the name does not exist.
     bool is_nonexistent = false;
+    bool has_answer = false;  // Whether a lookup has ended, with or without success.
+    /// The address that the name has left at `moved_at`. It is unset if the name has returned.
+    net::Address former{};
+    base::SteadyTime moved_at{};
+    /// Whether `address` has failed, or the wrong node has answered, since the last lookup ended.
+    bool has_failed = false;
   };
 
   /// A gossip connection to a node that has lost its token (its position on the ring), and so is no

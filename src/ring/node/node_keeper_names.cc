@@ -4,10 +4,18 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "ring/node/node_keeper.h"
 
 namespace kvferry::ring {
+namespace {
+
+/// For this long after a name has moved, an answer with only its former address counts as outdated.
+/// Kubernetes' DNS caches keep an answer for 30 seconds by default.
+constexpr base::Millis kStaleAnswerTimeMax{60'000};
+
+}  // namespace
 
 NodeKeeper::Name::Name(NodeKeeper& keeper, std::string host, std::uint16_t port)
     : dns(keeper.context_.loop, keeper.context_.resolver, std::move(host), port,
@@ -39,12 +47,26 @@ net::Address NodeKeeper::find_address(const std::string& host, std::uint16_t por
 
 void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& answer) {
   name.is_nonexistent = !answer && answer.error().code() == base::ErrorCode::NotFound;
+  const bool is_first = !std::exchange(name.has_answer, true);
   if (!answer) {
     context_.log.write(base::LogLevel::Warning, "ring", "cannot resolve the name of a node",
                        {{"node", name.dns.host()}, {"error", answer.error().text()}});
+    if (is_first) {
+      renew_address(name);
+    }
     return;
   }
-  if (net::update_address(name.address, *answer)) {
+  // A cluster has several DNS caches, and one of them may still hold the address that the node has
+  // left. Following that answer would close working connections in the middle of a rolling update.
+  const base::SteadyTime now = context_.loop.now();
+  const bool is_return =
+      answer->addresses == std::vector{name.former} && now - name.moved_at < kStaleAnswerTimeMax;
+  if (!std::exchange(name.has_failed, false) && is_return) {
+    return;
+  }
+  if (const net::Address before = name.address; net::update_address(name.address, *answer)) {
+    name.former = is_return ? net::Address() : before;
+    name.moved_at = now;
     renew_address(name);
   }
 }
@@ -52,7 +74,7 @@ void NodeKeeper::on_resolved(Name& name, const base::Result<net::Resolution>& an
 PeerSet NodeKeeper::nonexistent_peers() const {
   PeerSet peers;
   for (const std::unique_ptr<Name>& name : names_) {
-    if (name->is_nonexistent && !name->address.is_set()) {
+    if (name->is_nonexistent) {
       peers.emplace(name->dns.host(), name->dns.port());
     }
   }
@@ -66,6 +88,7 @@ void NodeKeeper::on_peer_failed(const PeerPlace& peer) {
   if (name == nullptr || place == plan_->places.end()) {
     return;
   }
+  name->has_failed = true;
   if (name->search == nullptr) {
     const auto member = static_cast<std::size_t>(place - plan_->places.begin());
     name->search = std::make_unique<backend::AddressSearch>(backend::AddressSearch::Setup{
@@ -84,6 +107,7 @@ void NodeKeeper::on_peer_failed(const PeerPlace& peer) {
 
 void NodeKeeper::on_wrong_peer() {
   for (const std::unique_ptr<Name>& name : names_) {
+    name->has_failed = true;
     name->dns.refresh();
   }
 }
@@ -106,6 +130,7 @@ void NodeKeeper::renew_address(const Name& name) {
   const auto renew = [&name](PeerPlace& place) {
     if (place.host == name.dns.host() && place.port == name.dns.port()) {
       place.address = name.address;
+      place.is_resolving = false;
     }
   };
   std::ranges::for_each(plan->places, renew);

@@ -112,10 +112,14 @@ std::vector<NodeKeeper::Place> NodeKeeper::member_places() const {
 
 PeerPlace NodeKeeper::peer_place_of(const Place& place, const NodePlan& before) {
   const auto known = std::ranges::find(before.places, place.host, &PeerPlace::host);
+  const net::Address address =
+      place.is_self ? net::Address() : find_address(place.host, place.port);
+  const Name* const name = find_name(place.host, place.port);
   return {.host = place.host,
           .port = place.port,
-          .address = place.is_self ? net::Address() : find_address(place.host, place.port),
-          .is_held_down = known != before.places.end() && known->is_held_down};
+          .address = address,
+          .is_held_down = known != before.places.end() && known->is_held_down,
+          .is_resolving = name != nullptr && !name->has_answer};
 }
 
 base::Result<void> NodeKeeper::set_places(NodePlan& plan) {

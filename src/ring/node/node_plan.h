@@ -40,6 +40,8 @@ struct PeerPlace {
   net::Address address{};
   /// Whether an operator has stopped requests to the node (/peer/down).
   bool is_held_down = false;
+  /// Whether the first lookup of `host` has yet to end.
+  bool is_resolving = false;
 
   friend bool operator==(const PeerPlace&, const PeerPlace&) = default;
 };

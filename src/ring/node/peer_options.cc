@@ -125,6 +125,7 @@ convergence::EnginePlan engine_plan_of(const NodePlan& plan) {
                             .name = node.name,
                             .link = link_options_of(plan, node, place),
                             .is_held_down = place.is_held_down || plan.has_lost_token,
+                            .is_resolving = place.is_resolving,
                             .resets = resets == plan.tuning.resets.end() ? 0 : resets->second});
   };
   for (std::uint32_t member = 0; member < plan.places.size(); ++member) {

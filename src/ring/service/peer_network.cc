@@ -27,7 +27,9 @@ void PeerNetwork::set_peers(std::span<const PeerAddress> addresses, std::uint32_
     Connections& connections = peer->second;
     if (wanted == addresses.end() || wanted->name != connections.address.name ||
         wanted->link.address != connections.address.link.address) {
-      stop(connections);
+      if (!connections.address.is_resolving) {
+        stop(connections);
+      }
       peer = peers_.erase(peer);
       continue;
     }
@@ -61,6 +63,9 @@ void PeerNetwork::add(const PeerAddress& address) {
 }
 
 void PeerNetwork::start(Connections& peer) {
+  if (peer.address.is_resolving && !peer.address.is_held_down) {
+    return;
+  }
   if (peer.address.is_held_down || !peer.address.link.address.is_set()) {
     stop(peer);
     return;

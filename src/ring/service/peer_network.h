@@ -31,6 +31,9 @@ struct PeerAddress {
   ring::PeerLinkOptions link{};
   /// Whether the peer must stay disconnected, as after an operator's /peer/down.
   bool is_held_down = false;
+  /// Whether the first lookup of the peer's name has yet to end. The peer then stays
+  /// LinkState::Untried, because nothing suggests that it is down.
+  bool is_resolving = false;
   /// How often an operator has requested a reconnect. A change makes PeerNetwork reconnect.
   std::uint32_t resets = 0;
 };
