@@ -9,6 +9,7 @@
 #include "ring/engine/node.h"
 #include "ring/engine/quorum_advice.h"
 #include "ring/engine/ranges/replica/log_report.h"
+#include "ring/engine/readiness_report.h"
 #include "ring/engine/setting_notices.h"
 
 namespace kvferry::convergence {
@@ -377,6 +378,11 @@ Obstacle obstacle_of(const Node& node, Condition condition) {
   if (!node.handover.obstacle().empty()) {
     return {node.handover.obstacle(), true};
   }
+  // ring_obstacle() would take the unreachable members for lost, although the notice that is held
+  // back above may blame this node's certificate.
+  if (condition == Condition::Starting) {
+    return {"the node is contacting the other members; wait a moment", true};
+  }
   return ring_obstacle(node, condition);
 }
 
@@ -513,7 +519,9 @@ Report report_of(const Node& node) {
                 .hints = node.context.hints.counters(),
                 .store = node.context.state.figures(),
                 .ordering = report_ordering(node),
-                .force = plan_force(node)};
+                .force = plan_force(node),
+                .readiness = readiness_of(node),
+                .is_contacting = node.context.peers.is_settling()};
   // A node may suspect that its store has wrong values. Report that suspicion in `blocked_by` only
   // if there is no other problem, because the suspicion ends once the node has copied its keys from
   // other replicas again, and the other problem may be what prevents that copy.

@@ -360,6 +360,24 @@ inline constexpr std::array<std::string_view, 8> kForceActionNames = {
     "none",       "choose_history", "choose_log", "start_ring",
     "refill_now", "refill_anyway",  "keep_data",  "end_recovery"};
 
+/// Whether a node has caught up with the leaders of its ranges.
+enum class CatchUp : std::uint8_t {
+  Done,
+  UnderWay,
+  Impossible,  // Waiting would not help, for example because a range has no majority.
+};
+
+/// The verdict of ring/engine/state/readiness.h. A partner shares a range with the reporting node.
+struct Readiness {
+  /// The reporting node reaches each live partner, and is reached by it.
+  bool is_connected = true;
+  bool lacks_partner = false;  // Some partner is not live.
+  CatchUp catch_up = CatchUp::Done;
+  /// Why no node of the ring should stop now. It is empty if the next node may stop. The JSON form
+  /// of the report has only this field.
+  std::string stop_obstacle{};
+};
+
 struct Report {
   std::string name{};
   Condition condition = Condition::Starting;
@@ -410,6 +428,9 @@ struct Report {
   /// The largest token to which a key can hash. It is 0 if the ring uses `random_slicing`, or if
   /// the report comes from an earlier release.
   std::uint32_t token_max = 0;
+  Readiness readiness{};
+  /// The node's first contact with some member is under way, so that member may only seem down.
+  bool is_contacting = false;
 
   // The JSON form of the report omits the following fields.
   /// The node fails client requests, because it cannot find out whether the ring uses versions, or

@@ -99,21 +99,30 @@ std::uint32_t fewest_replicas_needed(const NodePlan& plan, std::uint32_t racks) 
 bool awaits_ordered_start(const NodePlan& plan, const PeerSet& reachable,
                           const PeerSet& nonexistent) {
   const NodeAddress& own = plan.config.peer_address();
-  PeerSet successors;
+  PeerSet expected = reachable;
   bool follows_own_seed = false;
   for (const Seed& seed : plan.config.seeds) {
-    if (follows_own_seed && nonexistent.contains({seed.host, seed.port})) {
-      successors.emplace(seed.host, seed.port);
+    const PeerSet::value_type peer(seed.host, seed.port);
+    const bool is_own = seed.host == own.host && seed.port == own.port;
+    follows_own_seed = follows_own_seed || is_own;
+    if (is_own || reachable.contains(peer)) {
+      continue;
     }
-    follows_own_seed = follows_own_seed || (seed.host == own.host && seed.port == own.port);
-  }
-  for (std::uint32_t node = 0; node < plan.places.size(); ++node) {
-    const PeerSet::value_type peer(plan.places[node].host, plan.places[node].port);
-    if (node != plan.whole.self && !reachable.contains(peer) && !successors.contains(peer)) {
-      return false;
+    if (follows_own_seed && nonexistent.contains(peer)) {
+      expected.insert(peer);
+    } else if (expected.size() == reachable.size()) {
+      return false;  // The orchestrator waits for that earlier node anyway.
     }
   }
-  return !successors.empty();
+  if (expected.size() == reachable.size()) {
+    return false;
+  }
+  // If the awaited nodes would complete a majority, the unreachable ones cannot have one, so this
+  // node keeps no client away from a working part of the ring.
+  const std::vector<ReplicaCount> counts =
+      count_replicas(*plan.whole.ring, link_health(plan, expected));
+  const ReplicaCount& local = local_count(plan, counts);
+  return local.readable_max >= replicas_needed(Consistency::DcQuorum, local.racks);
 }
 
 /// Returns the name of the state that makes the node unready for clients, or an empty text if the
@@ -157,8 +166,9 @@ Availability availability_of(const NodePlan& plan, const convergence::Report* re
                                                : count_replicas(*plan.whole.ring, links)};
   const std::span<const ReplicaCount> counts = result.replicas;
   const ReplicaCount& local = local_count(plan, counts);
-  result.why_unready =
-      unready_state_of(plan, report, local, awaits_ordered_start(plan, reachable, nonexistent));
+  result.why_unready = unready_state_of(plan, report, local, false);
+  result.awaits_ordered_start = awaits_ordered_start(plan, reachable, nonexistent) &&
+                                unready_state_of(plan, report, local, true).empty();
   if (!plan.is_member() || (report != nullptr && report->refuses_requests)) {
     result.serves_nothing = !result.why_unready.empty();
     return result;

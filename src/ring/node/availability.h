@@ -7,9 +7,10 @@
 // clients must be able to delete keys.
 //
 // An orchestrator that starts nodes in order, such as a StatefulSet, creates the next node only
-// when this node is ready. So a node is also ready if the only unreachable peers come after it in
-// `dyn_seeds`, and their DNS names do not exist yet. That exception never applies to the last node,
-// which is where a rolling update begins.
+// when this node is ready. So a node is excused if the first unreachable peer in `dyn_seeds` comes
+// after it and has no DNS name, and the later peers without a name would complete a majority. That
+// exception never applies to the last node, which is where a rolling update begins. JoinGate
+// combines these results into that of /readyz.
 //
 // Threads: These are pure functions, which any thread may call.
 #pragma once
@@ -30,8 +31,10 @@ namespace kvferry::ring {
 inline constexpr int kRequestsFail = -1;
 
 struct Availability {
-  /// Why the node is not ready, or empty if it is ready. The text has static storage.
+  /// Why the node cannot serve, or empty if it can. The text has static storage.
   std::string_view why_unready{};
+  /// Whether the node is excused from `why_unready`, because its peers have yet to be created.
+  bool awaits_ordered_start = false;
   /// Whether all of the following hold. The node is a member of the ring. It reaches a majority of
   /// the replicas of at least some keys in its datacenter. And it has not stopped acknowledging
   /// writes because the ring may have failed over to another datacenter.

@@ -234,6 +234,8 @@ void visit_fields(Visitor& visit, Report& report) {
   visit.if_present("token_max", report.token_max);
   visit.if_present("transfers", report.transfers);
   visit.if_present("copy_obstacle", report.copy_obstacle);
+  visit.if_present("stop_obstacle", report.readiness.stop_obstacle);
+  visit.if_present("contacting", report.is_contacting);
 }
 
 /// The visitor that writes each field that visit_fields() lists as a member of the JSON object that

@@ -171,10 +171,16 @@ void RingService::maintain(const acl::UserRegistry& users) {
     managed_->maintain(control_.loop->now());
   }
   const base::Nanos elapsed = control_.loop->now() - reviewed_at_;
-  if (convergence_ == nullptr || elapsed < base::Seconds(1)) {
+  if (node_ == nullptr || elapsed < base::Seconds(1)) {
     return;
   }
   reviewed_at_ = control_.loop->now();
+  if (!join_gate_.is_open()) {
+    unready_state();  // The gate must open even if nobody probes the node yet.
+  }
+  if (convergence_ == nullptr) {
+    return;
+  }
   measure_load(elapsed);
   review_settings(users);
   const auto is_wrong = [](const convergence::MemberReport& member) {
@@ -261,9 +267,13 @@ ring::Availability RingService::availability(
                                node_->nonexistent_peers());
 }
 
-std::string_view RingService::unready_state() const {
-  return node_ == nullptr ? std::string_view()
-                          : availability(details(), convergence_report()).why_unready;
+std::string_view RingService::unready_state() {
+  if (node_ == nullptr) {
+    return {};
+  }
+  const std::optional<convergence::Report> engine = convergence_report();
+  return join_gate_.review(availability(details(), engine), engine ? &engine->readiness : nullptr,
+                           control_.loop->now());
 }
 
 bool RingService::is_discovering() const {

@@ -23,6 +23,7 @@
 #include "ring/node/backup_record.h"
 #include "ring/node/console_guard.h"
 #include "ring/node/convergence_console.h"
+#include "ring/node/join_gate.h"
 #include "ring/node/node_keeper.h"
 #include "ring/service/hub.h"
 #include "server/runtime/control_context.h"
@@ -98,8 +99,8 @@ class RingService final : private ring::ConvergenceControl {
   std::optional<convergence::Report> convergence_report() const {
     return convergence_ == nullptr ? std::nullopt : std::optional(report());
   }
-  /// Returns what makes the node unfit for new clients, or nothing.
-  std::string_view unready_state() const;
+  /// Returns why /readyz fails, or nothing.
+  std::string_view unready_state();
   /// Returns true until the node knows the ring's members and has an address for each peer.
   bool is_discovering() const;
   /// Returns the sum over all workers. The server must be a ring node.
@@ -137,6 +138,7 @@ class RingService final : private ring::ConvergenceControl {
   ring::BackupRecord backups_;
   std::unique_ptr<admin::AdminServer> console_;
   std::unique_ptr<ring::ConsoleGuard> console_guard_;
+  ring::JoinGate join_gate_;
   LoadedFiles files_;
   std::string changed_file_;  // As of the last review.
   ring::DiskUse disk_;        // Of the managed server.

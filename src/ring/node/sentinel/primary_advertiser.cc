@@ -46,7 +46,7 @@ PrimaryAdvertiser::Admission PrimaryAdvertiser::review(const convergence::Report
                                                        const Availability& availability,
                                                        base::SteadyTime now) {
   // A node that refuses clients must also report itself unready. Otherwise a load balancer would
-  // keep sending clients to the node.
+  // keep sending clients to the node. During an ordered start no other node could serve them.
   KVF_CHECK(!availability.serves_nothing || !availability.why_unready.empty());
   const State before = state_;
   follow_quorum(availability.has_quorum, now);

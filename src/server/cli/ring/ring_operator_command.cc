@@ -83,7 +83,8 @@ struct NodeRequest {
   bool prints_json = false;
   bool returns_at_once = false;
   bool only_checks = false;
-  base::Seconds health_wait{0};  // How long `status` waits for a healthy ring.
+  /// How long `status` waits until the next node may stop. It is unset without `--wait`.
+  std::optional<base::Seconds> wait{};
 };
 
 base::Error node_usage_error(std::string text) {
@@ -150,18 +151,27 @@ class NodeSession {
     if (!request_.prints_json) {
       fmt::print("{}{}", status_text(*report),
                  is_healthy(*report) ? "" : next_step_text(*report, request_.address.to_string()));
+      if (is_healthy(*report) && !succeeds(*report)) {
+        fmt::print("wait: stop no node yet, because {}\n",
+                   base::terminal_safe(report->readiness.stop_obstacle));
+      }
     }
-    return is_healthy(*report) ? 0 : kExitUnhealthy;
+    return succeeds(*report) ? 0 : kExitUnhealthy;
   }
 
  private:
-  /// Returns the first status of a healthy ring, or else the last one within the request's time.
+  bool succeeds(const convergence::Report& report) const {
+    return is_healthy(report) && (!request_.wait || report.readiness.stop_obstacle.empty());
+  }
+
+  /// Returns the first status that succeeds, or else the last one within the request's time.
   base::Result<ConsoleClient::Status> await_health() {
-    const base::SteadyTime deadline = std::chrono::steady_clock::now() + request_.health_wait;
+    const base::SteadyTime deadline =
+        std::chrono::steady_clock::now() + request_.wait.value_or(base::Seconds(0));
     for (;; std::this_thread::sleep_for(kProgressPollInterval)) {
       auto status = client_.status();
       const std::optional<convergence::Report> report = status ? status->report : std::nullopt;
-      if ((report ? is_healthy(*report) : status.has_value()) ||
+      if ((report ? succeeds(*report) : status.has_value()) ||
           std::chrono::steady_clock::now() >= deadline) {
         return status;
       }
@@ -344,9 +354,9 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
                      flags.options()};
   command.options.push_back(verb->kind ? Option{"--no-wait", &request.returns_at_once}
                                        : Option{"--json", &request.prints_json});
-  std::string wait = "0";
+  std::vector<std::string> waits;
   if (!verb->kind) {
-    command.options.push_back({"--wait", &wait});
+    command.options.push_back({"--wait", &waits});
   }
   if (verb->kind == OperatorCommand::Kind::Force) {
     command.options.push_back({"--check", &request.only_checks});
@@ -358,11 +368,14 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
     return *status;
   }
-  std::uint32_t seconds = 0;
-  if (!base::read_number(wait, seconds)) {
-    return command.refuse(fmt::format("--wait needs a whole number of seconds, found '{}'", wait));
+  for (const std::string& wait : waits) {
+    std::uint32_t seconds = 0;
+    if (!base::read_number(wait, seconds)) {
+      return command.refuse(
+          fmt::format("--wait needs a whole number of seconds, found '{}'", wait));
+    }
+    request.wait = base::Seconds(seconds);
   }
-  request.health_wait = base::Seconds(seconds);
   if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
     return command.refuse(read.error().text());
   }

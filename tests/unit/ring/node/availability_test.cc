@@ -155,13 +155,22 @@ TEST(RingAvailability, OnlyLaterSeedsWithoutANameAreExcused) {
                             const std::vector<std::string>& nonexistent) {
     return availability_of(plan_of({"a", "b", "c"}, self, Consistency::DcQuorum), &undecided,
                            peers(reachable), peers(nonexistent))
-        .why_unready.empty();
+        .awaits_ordered_start;
   };
   EXPECT_TRUE(is_ready(0, {}, {"b", "c"}));
   EXPECT_TRUE(is_ready(1, {"a"}, {"c"}));
+  EXPECT_TRUE(is_ready(0, {}, {"b"}));
   EXPECT_FALSE(is_ready(0, {}, {"c"}));
+  EXPECT_FALSE(is_ready(0, {"b", "c"}, {"c"}));
   EXPECT_FALSE(is_ready(1, {}, {"a", "c"}));
   EXPECT_FALSE(is_ready(2, {}, {"a", "b"}));
+}
+
+TEST(RingAvailability, ANodeIsNotExcusedWhileTheOthersMayHaveAMajority) {
+  const NodePlan plan = plan_of({"a", "b", "c", "d", "e"}, 0, Consistency::DcQuorum);
+  EXPECT_FALSE(availability_of(plan, nullptr, {}, peers({"b"})).awaits_ordered_start);
+  EXPECT_TRUE(availability_of(plan, nullptr, peers({"e"}), peers({"b"})).awaits_ordered_start);
+  EXPECT_TRUE(availability_of(plan, nullptr, {}, peers({"b", "d"})).awaits_ordered_start);
 }
 
 }  // namespace

@@ -191,7 +191,7 @@ void RangeLogs::tick() {
   check_catching_up();
 }
 
-void RangeLogs::check_catching_up() {
+bool RangeLogs::can_catch_up() const {
   const auto is_behind = [this](const LogRange& range) {
     if (!range.range->is_own) {
       return false;
@@ -205,15 +205,16 @@ void RangeLogs::check_catching_up() {
     // help.
     return directory_.has_majority(range.voters) || node_.peers.is_settling();
   };
+  const bool is_waiting_futile = !has_logs() || node_.state.is_full() || !obstacle().empty();
+  return !is_waiting_futile && std::ranges::any_of(layout()->ranges, is_behind);
+}
+
+void RangeLogs::check_catching_up() {
   if (node_.state.get().complete != node_.state.get().owned) {
     is_catching_up_ = true;
     return;
   }
-  if (!is_catching_up_ || !node_.state.is_ready()) {
-    return;
-  }
-  const bool is_waiting_futile = !has_logs() || node_.state.is_full() || !obstacle().empty();
-  if (is_waiting_futile || std::ranges::none_of(layout()->ranges, is_behind)) {
+  if (is_catching_up_ && node_.state.is_ready() && !can_catch_up()) {
     is_catching_up_ = false;
     node_.announce();
   }

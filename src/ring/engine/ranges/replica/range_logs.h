@@ -82,6 +82,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Returns whether this node's replicas have yet to catch up with their leaders after a start or
   /// a recovery. Returns false if waiting would not help, for example while the store is full.
   bool is_catching_up() const noexcept { return is_catching_up_; }
+  /// Returns whether some replica is behind its leader now, or has none, and waiting would help.
+  bool can_catch_up() const;
   /// Returns whether this node leads a range whose leadership it could transfer to another voter.
   bool can_transfer_leadership() const;
   /// Returns whether some replica cannot catch up, because its leader has repeatedly freed entries
