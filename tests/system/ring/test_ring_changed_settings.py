@@ -74,6 +74,12 @@ def test_a_node_that_fails_every_handshake_suspects_its_own_certificate(tmp_path
     for name in ("ca.crt", "node.crt", "node.key"):
         shutil.copy(tmp_path / "other" / odd / name, ring.folder / odd)
     ring.start(odd)
+
+    def has_started():
+        status = ring.status(odd)
+        assert "force" not in status, status
+        return "is in state serving" in status
+    wait_for(has_started, PATIENCE_SECONDS, "the node has started")
     for host, text in ((odd, "its own certificate"), (good[0], "fails the TLS handshake with this node")):
         # A node that is starting gives no advice about its peers yet.
         status = wait_for(lambda: text in (found := ring.status(host)) and "is in state starting" not in found and found,

@@ -57,6 +57,11 @@ class StepFinder {
                        shell_word(operand));
   }
 
+  /// Whether the members that seem down may yet answer, or reject this node's certificate.
+  bool is_early() const {
+    return report_.condition == Condition::Starting || report_.is_contacting;
+  }
+
   NextStep force(std::string_view reason) const {
     return {fmt::format("{}. This command keeps {}, and discards {}", reason, report_.force.keeps,
                         report_.force.discards),
@@ -169,7 +174,7 @@ class StepFinder {
     const std::string own = datacenter_of(report_.name);
     const std::vector<std::string> lost = lost_voters();
     const bool has_lost_ordering = !lost.empty() && datacenter_of(lost.front()) != own;
-    if (down_hosts().empty() || !(report_.ordering.is_fenced || has_lost_ordering)) {
+    if (down_hosts().empty() || is_early() || !(report_.ordering.is_fenced || has_lost_ordering)) {
       return std::nullopt;
     }
     return NextStep{
@@ -197,7 +202,7 @@ class StepFinder {
       }
     }
     // Mending a store loses nothing, so it comes before any step that gives up a member.
-    if (down.empty() || report_.condition == Condition::Starting ||
+    if (down.empty() || is_early() ||
         std::ranges::count(report_.members, Condition::StoreDown, &MemberReport::condition) != 0) {
       return std::nullopt;
     }

@@ -245,7 +245,7 @@ std::string down_members_text(const convergence::Report& report) {
     return member.condition == Condition::Down &&
            std::ranges::count(report.notices, member.name, &convergence::Notice::node) == 0;
   };
-  if (!report.blocked_by.empty() || report.condition == Condition::Left ||
+  if (!report.blocked_by.empty() || report.condition == Condition::Left || report.is_contacting ||
       std::ranges::none_of(report.members, lacks_advice)) {
     return {};
   }

@@ -41,6 +41,14 @@ TEST(NextStep, SaysWaitOnlyIfTheObstacleEndsByItself) {
   EXPECT_THAT(next_step_text(report, "host:1"), EndsWith(":\n  kvferry ring status host:1\n"));
 }
 
+TEST(NextStep, GivesNoMemberUpBeforeTheFirstContactHasEnded) {
+  Report report = serving_ring();
+  report.members[1].condition = Condition::Down;
+  EXPECT_THAT(next_step_text(report, "host:1"), StartsWith("next: start the node on 10.0.2.2"));
+  report.is_contacting = true;
+  EXPECT_EQ(next_step_text(report, "host:1"), "next: the ring is healing by itself, so wait.\n");
+}
+
 TEST(NextStep, AdvisesMakingRoomOnlyIfTheCauseOfARejectedKeyIsUnknown) {
   Report report = serving_ring();
   report.unrepairable_keys = 1;
