@@ -432,7 +432,7 @@ Routing routing_of(const Node& node) {
       .exclusion = exclusion_of(node),
       .is_store_ready = node.context.state.is_ready() && !node.context.members.is_excluded(),
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
-                       node.directory.is_on() && node.logs.are_up_to_date(),
+                       node.directory.is_on() && node.logs.are_prompt(),
       .has_member_list = node.context.members.list().exists(),
       .needs_short_keys = !node.context.peers.all_speak(kFlushProtocol),
       .is_outvoted = has_outvoted_settings(node.context),

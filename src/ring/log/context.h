@@ -69,7 +69,8 @@ struct Context {
   /// has recently announced slow work, which makes its peers extend their timeouts.
   base::SteadyTime given_up_before() const {
     const base::SteadyTime limit =
-        now - tuning.submission_timeout - (save_time() * kSavesPerLeaderChange);
+        now - tuning.submission_timeout -
+        (outbox.timeouts().slowest_save_time(now) * kSavesPerLeaderChange);
     const auto is_busy = [&](const Member& one) {
       return outbox.timeouts().busy_until(one.id) > limit;
     };

@@ -13,6 +13,9 @@ namespace {
 /// A follower that is preferred as the leader stops expecting the leadership after this many times
 /// Tuning::leadership_transfer_delay. The leader has then evidently found it too slow.
 constexpr int kLeadershipTransferDelaysMax = 2;
+/// Under a steady load, an entry waits for the running store operation, and then for its own. A
+/// follower that keeps up lags by those two operations. The third allows for their variation.
+constexpr int kSavesBehindMax = 3;
 
 /// Returns why a replica must resynchronize its keys from the leader, instead of just applying the
 /// leader's next entries. `is_contained` says whether the leader's log has the replica's last
@@ -41,8 +44,14 @@ LeaderStatus Follower::leader_status() const {
           .position = {context_.hard_state().term, stage_ == Stage::Joining ? known : applied()}};
 }
 
-bool Follower::is_up_to_date() const {
+bool Follower::is_prompt() const {
   return is_in_step() && hears_leader() && applied() >= due_;
+}
+
+bool Follower::is_up_to_date() const {
+  const bool keeps_up =
+      caught_up_at_ && context_.now - *caught_up_at_ <= context_.save_time() * kSavesBehindMax;
+  return is_in_step() && hears_leader() && (applied() >= due_ || keeps_up);
 }
 
 bool Follower::expects_leadership_transfer() const {
@@ -306,6 +315,9 @@ void Follower::on_stored(StoreOperation& work) {
   end_time_ = std::max(end_time_, work.ahead_time);
   if (work.outcome == StoreOperation::Outcome::Done) {
     time_ = context_.journal.tail().at(applied()).time;
+    if (applied() >= due_at_begin_) {
+      caught_up_at_ = context_.journal.began_at();
+    }
     const bool is_of_this_term = work.entries.back().position.term == work.commits.term;
     if (is_of_this_term && is_in_step() && applied() > work.commits_until) {
       ahead_until_ = applied();
@@ -477,6 +489,7 @@ void Follower::step() {
     journal.work().must_stay_current = must_stay_current();
     KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
               !context_.tuning.has(Safeguard::CommitAfterSync));
+    due_at_begin_ = due_;
     journal.begin(context_.now);
   }
   if (stage_ != Stage::Joining) {

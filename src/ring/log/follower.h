@@ -61,6 +61,8 @@ class Follower {
   }
   /// Whether the replica's data matches its log position, and that position is in the leader's log.
   bool is_in_step() const noexcept { return stage_ == Stage::InStep; }
+  /// See Replica::is_prompt() and Replica::is_up_to_date().
+  bool is_prompt() const;
   bool is_up_to_date() const;
   /// Whether the leader is about to transfer its leadership to this voter, because this voter is
   /// preferred as the leader.
@@ -113,10 +115,14 @@ class Follower {
   base::SteadyTime heard_at_;
   Round round_{};
   Sequence stable_ = 0;
-  /// The end of the leader's log at the heartbeat before the latest one. The replica counts as up
-  /// to date once it has applied this entry.
+  /// The end of the leader's log at the heartbeat before the latest one. The replica counts as
+  /// prompt once it has applied this entry.
   Sequence due_ = 0;
   base::SteadyTime due_since_{};
+  /// The value of `due_` when the latest store operation with entries began.
+  Sequence due_at_begin_ = 0;
+  /// The start of the latest store operation that has applied all entries that were due then.
+  std::optional<base::SteadyTime> caught_up_at_;
 
   Sequence leader_synced_ = 0;  // The last entry that the leader is known to have on its disk.
   /// The last entry that this replica stored while that entry was not yet known to be on the

@@ -216,7 +216,7 @@ void Leader::execute_queued() {
     return;
   }
   journal.work().committed = committed();
-  journal.work().distant_lag = tracker_.distant_lag();
+  journal.work().follower_lag = tracker_.follower_lag();
   if (journal.tail().bytes_after(std::max(journal.work().committed, first_)) >
       tuning.window_bytes_max) {
     return;  // Backpressure: too many bytes are uncommitted.

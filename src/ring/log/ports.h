@@ -101,8 +101,8 @@ struct StoreOperation {
   Sequence commits_until = kCounterMax;
   /// On a leader: the last committed entry. A read need not wait for any entry up to it.
   Sequence committed = 0;
-  /// On a leader: the age of the oldest entry that a live replica in another datacenter lacks.
-  base::Millis distant_lag{0};
+  /// On a leader: the age of the oldest entry that a live follower lacks.
+  base::Millis follower_lag{0};
   /// On a follower: whether the store's data must at all times be exactly that of some log
   /// position. A key that the store fetches from the leader may already reflect entries after
   /// `entries`. With this flag, the store must then ask for a retry (Outcome::Later) instead of

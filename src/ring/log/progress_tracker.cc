@@ -79,8 +79,8 @@ void ProgressTracker::on_progress(MemberIndex from, const Progress& progress) {
 
 void ProgressTracker::await(Sequence sequence, std::optional<MemberIndex> home, bool is_bulk) {
   // With `is_bulk`, only as many voters as a majority needs get the entries without a batching
-  // delay. The voters that have confirmed the most entries are preferred, so a voter that stalls is
-  // soon replaced by another.
+  // delay. Voters that keep up come first, then the client's own node, and then those that have
+  // confirmed most, so a voter that stalls is soon replaced by another.
   const auto rank = [&](MemberIndex index) {
     return std::tuple(keeps_up(index), index == home, followers_[index].confirmed, index);
   };
@@ -331,16 +331,12 @@ Sequence ProgressTracker::stored_by_live() const {
   return lowest;
 }
 
-base::Millis ProgressTracker::distant_lag() const {
+base::Millis ProgressTracker::follower_lag() const {
   const Tail& tail = context_.journal.tail();
-  base::SteadyTime oldest = context_.now;
-  for (MemberIndex index = 0; !sites_.empty() && index < followers_.size(); ++index) {
-    const Sequence lacked = std::max(followers_[index].stored, tail.base().sequence) + 1;
-    if (!context_.group.is_voter(index) && is_live(index) && lacked <= tail.last().sequence) {
-      oldest = std::min(oldest, tail.appended_at(lacked));
-    }
-  }
-  return std::chrono::floor<base::Millis>(context_.now - oldest);
+  const Sequence lacked = std::max(stored_by_live(), tail.base().sequence) + 1;
+  return lacked > tail.last().sequence
+             ? base::Millis(0)
+             : std::chrono::floor<base::Millis>(context_.now - tail.appended_at(lacked));
 }
 
 bool ProgressTracker::is_awaited(MemberIndex index, Sequence committed) const {

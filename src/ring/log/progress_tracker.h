@@ -54,8 +54,8 @@ class ProgressTracker {
   Sequence stable() const;
   /// Returns the last entry that the leader and all live followers have stored (see is_live()).
   Sequence stored_by_live() const;
-  /// Returns the age of the oldest entry that a live replica in another datacenter lacks, or 0.
-  base::Millis distant_lag() const;
+  /// Returns the age of the oldest entry that a live follower lacks, or 0.
+  base::Millis follower_lag() const;
   /// Whether the leader may need this follower in order to commit the entries after `committed`.
   /// That is so for a voter without which the responsive voters are no majority. It is also so for
   /// a voter that has every committed entry, since no other follower is known to do better on the

@@ -124,6 +124,8 @@ class Replica {
   bool is_indispensable() const { return leader_ && !leader_->is_dispensable({}); }
   /// Whether this replica is the leader, or a follower that lags by no more than one heartbeat: it
   /// has applied the log up to the end that the leader's second-latest heartbeat reported.
+  bool is_prompt() const { return leader_ || (follower_ && follower_->is_prompt()); }
+  /// Whether this replica is prompt, or lags only by the time that its disk takes for a few writes.
   bool is_up_to_date() const { return leader_ || (follower_ && follower_->is_up_to_date()); }
   bool expects_leadership_transfer() const {
     return follower_ && follower_->expects_leadership_transfer();

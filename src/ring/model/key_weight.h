@@ -15,6 +15,7 @@
 #include "core/base/arrivals.h"
 #include "ring/model/batch.h"
 #include "ring/model/compound.h"
+#include "ring/model/timeouts.h"
 
 namespace kvferry::convergence {
 
@@ -32,6 +33,11 @@ inline constexpr std::size_t kHeavyWeightBytes = 16'384 * kKeyWeightBytes;
 /// from which a node asks its peers to extend their timeouts.
 constexpr std::size_t weight_of_keys(std::size_t keys) noexcept {
   return keys < kWeighedKeysMin ? 0 : std::max(keys * kKeyWeightBytes, base::kLargeMessageBytes);
+}
+
+/// Returns how much longer than its usual timeout a store may take for keys of that weight.
+constexpr base::Millis wide_work_time(std::size_t weight) noexcept {
+  return transfer_time(weight) + (weight >= kHeavyWeightBytes ? kSlowWorkTimeMax : base::Millis(0));
 }
 
 /// Whether the encoded requests or effects are long enough to contain kWeighedKeysMin keys. If not,

@@ -23,6 +23,7 @@ constexpr NodeId kFlushStampId = 7;
 // The element with this id carries the SettingsSummary in its Stamp::time. The lowest bit is
 // `has_changed_files`, and the bits above it are `users_hash`.
 constexpr NodeId kSettingsId = 8;
+constexpr NodeId kSaveTimeId = 9;  // The element is absent if the time is 0.
 
 /// A node that has switched to replicated logs flips this bit of the settings hash that it sends. A
 /// node that speaks only protocol 1 then sees different settings, and stops working with the
@@ -99,6 +100,9 @@ Status to_wire(NodeStatus status) {
         (std::uint64_t{settings->users_hash} << 1U) | (settings->has_changed_files ? 1U : 0U);
     wire.incarnations.push_back({.node = kSettingsId, .stamp = {.time = number}});
   }
+  if (status.save_time_ms != 0) {
+    wire.incarnations.push_back({.node = kSaveTimeId, .stamp = {.time = status.save_time_ms}});
+  }
   if (status.log_phase) {
     wire.incarnations.push_back(
         {.node = kLogPhaseId, .stamp = {.time = static_cast<std::uint64_t>(*status.log_phase)}});
@@ -131,6 +135,8 @@ NodeStatus from_wire(Status wire) {
     status.flushes = take_flush_stamps(status.incarnations);
   }
   status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
+  status.save_time_ms =
+      static_cast<std::uint32_t>(take_number(status.incarnations, kSaveTimeId).value_or(0));
   if (const std::optional<std::uint64_t> number = take_number(status.incarnations, kSettingsId)) {
     status.settings = {static_cast<std::uint16_t>(*number >> 1U), (*number & 1U) != 0};
   }

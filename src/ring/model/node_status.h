@@ -57,6 +57,8 @@ struct NodeStatus {
   /// The size limit of one item in the sender's store, or 0 if there is no relevant limit. Release
   /// 0.3.0 and earlier releases do not send it.
   std::optional<std::uint64_t> item_bytes_max{};
+  /// How long a write to the sender's store takes (Timeouts::reported_save_time()).
+  std::uint32_t save_time_ms = 0;
   /// A summary of the sender's configuration. Release 0.7.0 and earlier releases do not send it.
   std::optional<SettingsSummary> settings{};
   /// The state that the sender keeps about itself in its store. `state.roster` (the known members)

@@ -36,6 +36,7 @@
 
 #include "core/base/callback.h"
 #include "core/base/clock.h"
+#include "core/base/delegate.h"
 #include "ring/model/batch.h"
 #include "ring/model/codec.h"
 #include "ring/model/flush_stamps.h"
@@ -375,7 +376,7 @@ struct LogWork {
   bool has_other_ranges = false;
   /// A command such as EXPIRE may extend the life of a key on the leader, but the key may expire on
   /// a follower before the log entry arrives. Repeating the command there would not bring the key
-  /// back, and fetching the key from another datacenter would be too slow. execute() therefore puts
+  /// back, and a follower that fetches the key falls further behind. execute() therefore puts
   /// the key's whole value into the entry if the key had less than this time to live, and the value
   /// has at most kRestatedBytesMax bytes. A time of 0 turns this off.
   base::Millis restated_life{0};
@@ -395,6 +396,10 @@ struct LogWork {
   /// Receives the result before the fsync has ended. Only execute() uses the listener, and a store
   /// may ignore it.
   SyncListener* sync_listener = nullptr;
+  /// A store calls this during execute() if scripts turn out to have written very many keys, with
+  /// their weight (key_weight.h). It lets the event loop run before it works through those keys, so
+  /// that the node can warn its peers of the pause. The delegate may be empty.
+  base::Delegate<void(std::size_t weight)> on_wide_result{};
 };
 
 struct LogExecuted {

@@ -45,15 +45,23 @@ void Timeouts::on_busy(NodeId node, base::Millis pause, base::SteadyTime now) {
 void Timeouts::note_save(base::SteadyTime began, base::SteadyTime now, bool has_ended) {
   const base::Millis taken = std::min(std::chrono::floor<base::Millis>(now - began), kSaveTimeMax);
   if (has_ended || taken > save_time(now)) {
-    save_time_ = taken;
-    saved_at_ = now;
+    own_save_ = {taken, now};
+  }
+  if (has_ended) {
+    ended_save_ = own_save_;
   }
 }
 
-base::Millis Timeouts::save_time(base::SteadyTime now) const {
-  const base::Millis age = std::chrono::floor<base::Millis>(now - saved_at_);
-  return save_time_ * (kSaveMemory - std::clamp(age, {}, kSaveMemory)).count() /
-         kSaveMemory.count();
+void Timeouts::on_reported_save_time(NodeId peer, base::Millis time, base::SteadyTime now) {
+  if (peer == slowest_peer_ || time > peer_save_.at(now)) {
+    peer_save_ = {std::min(time, kSaveTimeMax), now};
+    slowest_peer_ = peer;
+  }
+}
+
+base::Millis Timeouts::SaveSample::at(base::SteadyTime now) const {
+  const base::Millis age = std::chrono::floor<base::Millis>(now - taken_at);
+  return time * (kSaveMemory - std::clamp(age, {}, kSaveMemory)).count() / kSaveMemory.count();
 }
 
 Timeouts::Notice Timeouts::notice_of(NodeId node) const {

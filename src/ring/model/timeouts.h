@@ -8,6 +8,7 @@
 // Threads: Only the engine's thread uses it.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -26,10 +27,6 @@ inline constexpr base::Millis kSlowWorkTimeMax{60'000};
 /// The longest time for which a busy node can ask its peers to tolerate its silence. No message is
 /// large enough to need more.
 inline constexpr base::Millis kPauseMax{30'000};
-/// While a node's store runs a long Lua script, the node asks its peers to extend their timeouts
-/// for it by at most this time. If the store hangs instead, the election of a new leader is delayed
-/// by the same extension.
-inline constexpr base::Millis kScriptPauseMax{5'000};
 
 /// Returns the time that is added to the timeout of a connection or a store for handling `bytes`,
 /// which is about 0.25 s per MiB.
@@ -84,15 +81,23 @@ class Timeouts {
   /// Records how long a write to this node's store has taken, for the estimate that save_time()
   /// returns. A write that has not ended yet can only raise the estimate.
   void note_save(base::SteadyTime began, base::SteadyTime now, bool has_ended);
-  /// Estimates how long the next write to a store takes, on this node and also on its peers, whose
-  /// disks are probably similar. Callers add a multiple of the estimate to timeouts that include
-  /// such writes.
-  base::Millis save_time(base::SteadyTime now) const;
+  /// Estimates how long the next write to this node's store takes. Callers add a multiple of the
+  /// estimate to timeouts that include such writes.
+  base::Millis save_time(base::SteadyTime now) const { return own_save_.at(now); }
+  /// Returns the estimate that this node reports to its peers. It leaves out a running write, so
+  /// that a store that hangs does not lengthen the timeouts of the nodes that replace it.
+  base::Millis reported_save_time(base::SteadyTime now) const { return ended_save_.at(now); }
+  void on_reported_save_time(NodeId peer, base::Millis time, base::SteadyTime now);
+  /// Works like save_time(), for the slowest store among this node and its peers. It suits a wait
+  /// for the writes of other nodes, such as a leader's.
+  base::Millis slowest_save_time(base::SteadyTime now) const {
+    return std::max(own_save_.at(now), peer_save_.at(now));
+  }
   /// Returns the extra time that a leader gets to answer its open requests when its log is about to
   /// be replaced, for example because the range has new replicas. The clients of requests that stay
   /// unanswered cannot learn whether those took effect.
   base::Millis time_to_finish(base::SteadyTime now) const {
-    return (save_time(now) * kSavesPerLeaderChange) + longest_pause(now);
+    return (slowest_save_time(now) * kSavesPerLeaderChange) + longest_pause(now);
   }
 
  private:
@@ -100,13 +105,22 @@ class Timeouts {
     base::SteadyTime time = base::SteadyTime{} - std::chrono::years(1);
     base::Millis pause{};
   };
+  struct SaveSample {
+    base::Millis time{};
+    base::SteadyTime taken_at{};
+
+    /// Returns `time`, reduced for the sample's age.
+    base::Millis at(base::SteadyTime now) const;
+  };
   Notice notice_of(NodeId node) const;
 
   NodeId self_;
   std::map<NodeId, Notice> notices_;  // For each node, its latest announcement that it is busy.
   std::vector<BusyGuard::weak_type> busy_guards_;
-  base::Millis save_time_{};
-  base::SteadyTime saved_at_{};
+  SaveSample own_save_;
+  SaveSample ended_save_;
+  SaveSample peer_save_;  // The highest estimate among the peers, which `slowest_peer_` reported.
+  NodeId slowest_peer_ = 0;
 };
 
 }  // namespace kvferry::convergence

@@ -70,7 +70,8 @@ struct DividedWork {
             .restated_life = work.restated_life,
             .restates_dumps = work.restates_dumps,
             .peer_item_bytes_max = work.peer_item_bytes_max,
-            .extra_time = work.extra_time};
+            .extra_time = work.extra_time,
+            .on_wide_result = work.on_wide_result};
   }
 
   const KeyLayout& layout;

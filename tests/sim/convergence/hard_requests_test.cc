@@ -153,7 +153,7 @@ TEST_P(HardRequest, MovesToAnotherLeaderOnceTheServerHangsInAScriptOrHasHadAMinu
     const Clients::Request& slow = stage.send(1, Kind::Append, "c");
     stage.run_for(std::min(computing, kSlowWorkTimeMax) + Millis(400));
     EXPECT_FALSE(slow.outcome.has_value()) << computing.count();
-    stage.run_for(std::min(computing, kScriptPauseMax) + Millis(600));
+    stage.run_for(Millis(600));
     EXPECT_TRUE(slow.has_succeeded()) << computing.count();
     stage.run_for(Millis(70'000));
     EXPECT_EQ(stage.finish(), "");

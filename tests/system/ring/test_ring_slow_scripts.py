@@ -2,9 +2,12 @@
 
 import hashlib
 import select
+import time
+
+import pytest
 
 from support.converging_ring import can_count_elections, name_of
-from support.faulty_ring import store_frozen
+from support.faulty_ring import frozen, store_frozen
 from support.process import IS_SANITIZED
 from support.redis import request
 from support.redis_route_files import calls_of
@@ -21,6 +24,7 @@ PURGE = """local ids = redis.call('SMEMBERS', KEYS[1])
 FILL = "for i = 1, ARGV[1] do redis.call('SET', '{tag}:' .. i, ARGV[2]) end return ARGV[1] + 0"
 # The keys of this purge exceed the 16 MiB above which followers fetch the keys of other writes.
 PURGED_KEYS = 20_000 if IS_SANITIZED else 200_000
+THROTTLED_KEYS = 60_000
 BATCH_KEYS = 1000
 
 
@@ -32,6 +36,14 @@ def disturbances(ring) -> list:
 def start(ring):
     """Returns a follower of the first range, once no leadership is about to move."""
     return ring.start_all().wait_preferred_leaders().wait_healthy().leader_first()[-1]
+
+
+def fill_tag(client, count: int):
+    for first in range(0, count, BATCH_KEYS):
+        # Lua hashes only some bytes of a long string, so ids that differ in few places would slow any server down.
+        ids = [hashlib.sha1(b"%d" % number).hexdigest() for number in range(first, first + BATCH_KEYS)]
+        assert client.value("MSET", *(word for each in ids for word in ("{tag}:entry:" + each, "x"))) == b"OK"
+        assert client.value("SADD", "{tag}", *ids) == BATCH_KEYS
 
 
 @on_shapes(durable=NO_SERVER, memory=NO_SERVER)
@@ -50,17 +62,28 @@ def test_a_script_that_runs_for_seconds_causes_no_election(tmp_path, shape):
 @on_shapes(durable=NO_SERVER, memory=NO_SERVER)
 def test_a_purge_of_a_large_tag_causes_no_election_and_no_copy(tmp_path, shape):
     with ShapedRing(tmp_path, shape) as ring, ring.client(start(ring)) as client:
-        for first in range(0, PURGED_KEYS, BATCH_KEYS):
-            # Lua hashes only some bytes of a long string, so ids that differ in few places would slow any server down.
-            ids = [hashlib.sha1(b"%d" % number).hexdigest() for number in range(first, first + BATCH_KEYS)]
-            assert client.value("MSET", *(word for each in ids for word in ("{tag}:entry:" + each, "x"))) == b"OK"
-            assert client.value("SADD", "{tag}", *ids) == BATCH_KEYS
+        fill_tag(client, PURGED_KEYS)
         before = disturbances(ring.wait_healthy())
         assert client.value("EVAL", PURGE, 1, "{tag}") == PURGED_KEYS
         assert client.value("SET", "{tag}next", PURGED_KEYS) == b"OK"
         ring.wait(lambda: sum(keys_of(ring, node) for node in ring.nodes) <= len(ring.nodes), "all servers have purged")
         assert list(ring.wait_healthy().wait_equal()) == ["{tag}next"]
         assert disturbances(ring) == before
+
+
+@pytest.mark.slow
+@on_shapes(durable=NO_SERVER, memory=NO_SERVER)
+def test_a_leader_with_a_tenth_of_a_cpu_keeps_its_range_while_it_works_through_a_purge(tmp_path, shape):
+    """The server needs a fraction of a second for the script, and the node many seconds for its result."""
+    with ShapedRing(tmp_path, shape) as ring, ring.client(start(ring)) as client:
+        fill_tag(client, THROTTLED_KEYS)
+        before, leader = disturbances(ring.wait_healthy()), leader_of_keys(ring)
+        client.send(request("EVAL", PURGE, 1, "{tag}"))
+        while not select.select([client.socket], [], [], 0.01)[0]:
+            with frozen(ring, leader):
+                time.sleep(0.09)
+        assert client.receive_reply() == b":%d\r\n" % THROTTLED_KEYS
+        assert disturbances(ring.wait_healthy()) == before
 
 
 @on_shapes(durable=NO_SERVER, memory=NO_SERVER)
@@ -77,6 +100,13 @@ def ranges_of(ring) -> set:
     return {node.token for node in ring.nodes}
 
 
+def leader_of_keys(ring):
+    """Returns the leader of the only range that has keys."""
+    ring.wait_equal()
+    holders = [node for node in ring.site() if keys_of(ring, node)]
+    return next(node for node in holders if any(each["leader"] == name_of(node) for each in ring.report(node)["ranges"]))
+
+
 def keys_of(ring, node) -> int:
     with ring.inside(node), node.store.client() as store:
         return store.value("DBSIZE")
@@ -87,8 +117,7 @@ def test_a_leader_whose_server_freezes_during_a_script_is_replaced(tmp_path, sha
     """The client's patience is shorter than the minute for which a leader waits for a script."""
     with ShapedRing(tmp_path, shape) as ring, ring.client(start(ring), seconds=30) as client:
         assert client.value("SET", "{tag}runs", 0) == b"OK"
-        holders = [node for node in ring.site() if ring.wait_equal() and keys_of(ring, node)]
-        leader = next(node for node in holders if any(each["leader"] == name_of(node) for each in ring.report(node)["ranges"]))
+        leader = leader_of_keys(ring)
         client.send(request("EVAL", SPIN, 1, "{tag}runs", 3))
         assert not select.select([client.socket], [], [], 1.5)[0]
         with store_frozen(ring, leader):

@@ -403,12 +403,10 @@ void LogTransport::keep_ticking() {
   }
 }
 
-/// Warns the peers that this node may pause, so that they extend their timeouts. It skips a peer if
-/// that peer or the relay to it runs an earlier release, which would report the message as
-/// malformed.
-void LogTransport::announce_busy(std::size_t arriving_bytes) {
-  const std::optional<base::Millis> pause =
-      node_.timeouts.review(arriving_bytes, node_.environment.now());
+/// This skips a peer if that peer or the relay to it runs an earlier release, which would report
+/// the message as malformed.
+void LogTransport::announce_busy(std::size_t bytes) {
+  const std::optional<base::Millis> pause = node_.timeouts.review(bytes, node_.environment.now());
   for (const NodeId id : pause ? node_.roster.others() : std::span<const NodeId>()) {
     if (node_.peers.speaks(id, kListProtocol) && node_.peers.speaks(next_hop(id), kListProtocol)) {
       send({}, id, log::Busy{static_cast<std::uint32_t>(pause.value_or(base::Millis(0)).count())},

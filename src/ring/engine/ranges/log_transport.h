@@ -51,6 +51,9 @@ class LogTransport {
   void send_through(const Stamp& ballot, NodeId relay, std::span<const NodeId> receivers,
                     const log::Message& message);
   void on_post(std::string_view payload);
+  /// If this node is busy, or is about to process `bytes` bytes, this warns the peers that it may
+  /// pause, so that they extend their timeouts.
+  void announce_busy(std::size_t bytes);
   /// Warns the peers that this node may pause while it processes a message of `bytes` bytes, and
   /// runs `handle` once that warning has been sent. The periodic tick() cannot give the warning,
   /// because a fast link delivers a whole large message between two ticks.
@@ -76,7 +79,6 @@ class LogTransport {
   bool is_prompt(NodeId id) const;
   std::vector<NodeId> find_unreached() const;
   void review_links();
-  void announce_busy(std::size_t arriving_bytes);
   void keep_ticking();
   bool reaches(NodeId relay, NodeId to) const;
   void pass_on(NodeId to, const log::Message& message, std::string_view payload);

@@ -347,6 +347,8 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
                     .item_bytes_max = local.figures().item_bytes_max,
                     .state = local.get(),
                     .incarnations = node_.peers.incarnations_for(receiver)};
+  status.save_time_ms = static_cast<std::uint32_t>(
+      node_.timeouts.reported_save_time(node_.environment.now()).count());
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   status.state.phase = phases_.announced();
@@ -418,6 +420,8 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     return;
   }
   node_.clock.observe(status.clock);
+  node_.timeouts.on_reported_save_time(sender, base::Millis(status.save_time_ms),
+                                       node_.environment.now());
   if (status.state.phase >= Phase::Switched && !status.state.is_solo) {
     phases_.enter(status.state.phase);
   }

@@ -23,7 +23,7 @@ constexpr base::Millis kClockJitterMax{5};
 std::uint64_t hash_of_changes(NodeStatus status) {
   status.clock.time = 0;
   status.unix_ms = 0;
-  status.records = 0;
+  status.records = status.save_time_ms = 0;
   status.state.synced = status.state.horizon = status.state.ceiling = {};
   status.state.roster.clear();
   status.incarnations.clear();

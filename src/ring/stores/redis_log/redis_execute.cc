@@ -276,7 +276,42 @@ void RedisExecute::run_plainly(Mode mode) {
   then<&RedisExecute::on_results>();
 }
 
+std::size_t RedisExecute::weight_of_scripts(ReplyList replies) {
+  std::size_t keys = 0;
+  if (mode_ != Mode::ReadsOnly && std::ranges::any_of(requests_, &Request::is_wrapped)) {
+    for (const std::string_view reply : replies) {
+      keys += may_have_weight(reply) ? report_.estimate_keys(reply) : 0;
+    }
+  }
+  return weight_of_keys(keys);
+}
+
 void RedisExecute::on_results(ReplyList replies) {
+  const std::size_t weight = work_.on_wide_result ? weight_of_scripts(replies) : 0;
+  if (weight == 0) [[likely]] {
+    derive_results(replies);
+    return;
+  }
+  work_.on_wide_result(weight);
+  work_.extra_time = std::max(work_.extra_time, wide_work_time(weight));
+  std::vector<std::string_view> copies;
+  copies.reserve(replies.size());
+  for (const std::string_view reply : replies) {
+    copies.emplace_back(texts_.emplace_back(reply));
+  }
+  // The node's warning to its peers leaves during this round trip. A timer would not do, because a
+  // batch that has reserved the connection must always wait for a reply.
+  send("*1\r\n$6\r\nDBSIZE\r\n", 1);
+  await([this, held = std::move(copies)](Replies size) {
+    if (size.is_lost) {
+      finish(StoreOutcome::Failed);
+    } else {
+      derive_results(held);
+    }
+  });
+}
+
+void RedisExecute::derive_results(ReplyList replies) {
   // Only the replies to the node's own SELECT and DBSIZE are checked for an outage such as LOADING,
   // because a client's script can return any error.
   const std::size_t own_count = outage_advice(replies[1]).empty() ? 1 : 2;

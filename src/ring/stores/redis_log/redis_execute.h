@@ -177,7 +177,10 @@ class RedisExecute : public RedisWork {
   void reject();
   void run_reads(std::string_view refusal);
   void run_plainly(Mode mode);
+  /// Calls derive_results(), at once unless scripts have written very many keys.
   void on_results(ReplyList replies);
+  std::size_t weight_of_scripts(ReplyList replies);
+  void derive_results(ReplyList replies);
   void settle();
   /// Adds a correction to `owed_` for each key whose version on the server is wrong after the
   /// batch. For example, the key got a new version in advance, but its write then changed nothing.

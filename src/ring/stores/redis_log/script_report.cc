@@ -12,10 +12,26 @@
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
+namespace {
+
+constexpr std::int64_t kHeadElements = 3;
+constexpr std::int64_t kCallElements = 4;
+
+}  // namespace
+
+// Counting the calls would miss a command with thousands of keys, so this counts the packed values.
+std::size_t ScriptReport::estimate_keys(std::string_view reply) {
+  if (!read(reply)) {
+    return 0;
+  }
+  std::size_t values = 0;
+  while (log_.next().kind != Packed::Kind::Invalid) {
+    ++values;
+  }
+  return copied_.size() + (values / kCallElements);
+}
 
 bool ScriptReport::read(std::string_view reply) {
-  constexpr std::int64_t kHeadElements = 3;
-  constexpr std::int64_t kCallElements = 4;
   copied_.clear();
   if (!resp::split_array(reply, parts_) || parts_.empty()) {
     return false;

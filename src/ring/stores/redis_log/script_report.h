@@ -38,6 +38,9 @@ enum class PendingKeys : std::uint8_t { None, Stored, ReplaceCalls };
 
 class ScriptReport {
  public:
+  /// Estimates how many keys the script with this reply has written, in a small part of the time
+  /// that derive() takes. Returns 0 if `reply` does not come from the wrapper.
+  std::size_t estimate_keys(std::string_view reply);
   /// Parses the reply of a client's script that the node has wrapped in Lua code to record its
   /// writes. Returns false if `reply` does not come from that wrapper. `reply` must stay valid
   /// while this object's other functions are used.

@@ -177,19 +177,22 @@ TEST_P(LogFetchWindow, WithholdsNoEntryThatTheForemostFollowerMayAwait) {
   EXPECT_EQ(rig.last_sent<Progress>(2, 1).received, rig.replica(1).hard_state().position.sequence);
 }
 
-TEST(LogFetch, TheLeaderKnowsHowLateALiveDistantReplicaIs) {
-  Rig rig(rig::replicas(4), {.remote_members = 1});
+class LogLag : public ::testing::TestWithParam<unsigned> {};
+INSTANTIATE_TEST_SUITE_P(VoterAndDistantReplica, LogLag, ::testing::Values(0U, 1U));
+
+TEST_P(LogLag, TheLeaderKnowsHowLateALiveFollowerIs) {
+  Rig rig(rig::replicas(4), {.remote_members = GetParam()});
   rig.campaign(1);
   rig.node(4).is_stalled = true;
   rig.submit(1, 1, "a");
-  EXPECT_EQ(rig.node(1).distant_lag, base::Millis(0));
+  EXPECT_EQ(rig.node(1).follower_lag, base::Millis(0));
   rig.run(3'000);
   rig.submit(1, 2, "b");
-  EXPECT_EQ(std::chrono::floor<base::Seconds>(rig.node(1).distant_lag), base::Seconds(3));
+  EXPECT_EQ(std::chrono::floor<base::Seconds>(rig.node(1).follower_lag), base::Seconds(3));
   rig.isolate(4);
   rig.run(6'000);
   rig.submit(1, 3, "c");
-  EXPECT_EQ(rig.node(1).distant_lag, base::Millis(0));
+  EXPECT_EQ(rig.node(1).follower_lag, base::Millis(0));
 }
 
 }  // namespace

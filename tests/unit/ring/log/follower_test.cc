@@ -81,6 +81,32 @@ TEST(LogFollower, IsUpToDateUntilItLacksAnEntryForAWholeHeartbeatInterval) {
   EXPECT_FALSE(rig.replica(2).is_up_to_date());
 }
 
+TEST(LogFollower, IsUpToDateButNotPromptWhileItsSlowDiskKeepsUp) {
+  Rig rig;
+  rig.campaign(1);
+  std::uint64_t number = 0;
+  const auto write_for = [&](base::Millis time) {
+    for (const base::SteadyTime end = rig.now() + time; rig.now() < end;) {
+      rig.submit(1, ++number, "INCR", {.after = rig.replica(1).hard_state().position});
+    }
+  };
+  for (int save = 0; save < 5; ++save) {
+    const base::SteadyTime began = rig.now();
+    rig.node(2).is_stalled = true;
+    write_for(base::Millis(300));
+    if (save > 1) {
+      EXPECT_FALSE(rig.replica(2).is_prompt());
+      EXPECT_TRUE(rig.replica(2).is_up_to_date());
+    }
+    rig.node(2).busy.note_save(began, rig.now(), true);
+    rig.node(2).is_stalled = false;
+    rig.run(1);
+  }
+  rig.node(2).is_stalled = true;
+  write_for(base::Millis(1'000));
+  EXPECT_FALSE(rig.replica(2).is_up_to_date()) << "the disk has stopped";
+}
+
 TEST(LogFollower, AppliesNoEntryAfterAGap) {
   Rig rig;
   rig.campaign(1);

@@ -95,7 +95,7 @@ class FakeNode final : private Outbox, private Storage {
   StoreOperation::Outcome next_outcome =
       StoreOperation::Outcome::Done;  // Of the next work that has entries.
   std::uint64_t ahead_time = 0;       // As in StoreOperation.
-  base::Millis distant_lag{0};        // As in the last StoreOperation with jobs.
+  base::Millis follower_lag{0};       // As in the last StoreOperation with jobs.
   std::size_t most_jobs = 0;          // In one work.
   std::vector<NodeId> relayed;        // The relay of each Append to another datacenter.
 
@@ -147,7 +147,7 @@ class FakeNode final : private Outbox, private Storage {
         executed.push_back(submission.requests);
       }
     }
-    distant_lag = work.jobs.empty() ? distant_lag : work.distant_lag;
+    follower_lag = work.jobs.empty() ? follower_lag : work.follower_lag;
     most_jobs = std::max(most_jobs, work.jobs.size());
     work.discarded = discarded;
     if (work.saves_hard_state) {

@@ -94,7 +94,8 @@ TEST(NodeStatus, CarriesTheSummaryOfTheSettingsAmongTheIncarnations) {
 }
 
 TEST(NodeStatus, AddsNothingToAStatusOfProtocol1) {
-  const Status wire{.rules_hash = kRulesHash, .state = {.owner = 7}, .incarnations = {{.node = 9}}};
+  const Status wire{
+      .rules_hash = kRulesHash, .state = {.owner = 7}, .incarnations = {{.node = 99}}};
   const NodeStatus status = from_wire(wire);
   EXPECT_EQ(status.log_phase, std::nullopt);
   EXPECT_EQ(status.rules_hash, kRulesHash);
@@ -104,6 +105,14 @@ TEST(NodeStatus, AddsNothingToAStatusOfProtocol1) {
 TEST(NodeStatus, SendsTheRingIdInPlaceOfTheOwnerOnceThereIsOne) {
   EXPECT_EQ(to_wire({.state = {.owner = 7}}).state.owner, 7U);
   EXPECT_EQ(to_wire({.ring_id = 8, .state = {.owner = 7}}).state.owner, 8U);
+}
+
+TEST(NodeStatus, CarriesTheSaveTimeWhereEarlierReleasesIgnoreIt) {
+  const Status wire = to_wire({.save_time_ms = 520});
+  EXPECT_EQ(wire.incarnations.size(), 1U);
+  EXPECT_EQ(from_wire(wire).save_time_ms, 520U);
+  EXPECT_TRUE(from_wire(wire).incarnations.empty());
+  EXPECT_EQ(from_wire(decode_hex(kServing)).save_time_ms, 0U);
 }
 
 TEST(NodeStatus, TakesAnUnknownLogPhaseForTheLastOne) {

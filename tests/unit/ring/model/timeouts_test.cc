@@ -52,5 +52,27 @@ TEST(Timeouts, TheSaveTimeFollowsTheLastSaveAndIsCappedAndFades) {
   EXPECT_EQ(timeouts.save_time(start), base::Millis(5));
 }
 
+TEST(Timeouts, AWaitForOtherNodesAllowsForTheSlowestDisk) {
+  Timeouts timeouts(1);
+  timeouts.note_save(kStart - Millis(5), kStart, true);
+  timeouts.on_reported_save_time(2, Millis(500), kStart);
+  timeouts.on_reported_save_time(3, Millis(20), kStart);
+  EXPECT_EQ(timeouts.save_time(kStart), Millis(5));
+  EXPECT_EQ(timeouts.time_to_finish(kStart), Millis(500) * kSavesPerLeaderChange);
+  EXPECT_EQ(timeouts.slowest_save_time(kStart + kSaveMemory), Millis(0));
+  timeouts.on_reported_save_time(2, Millis(1), kStart);
+  EXPECT_EQ(timeouts.slowest_save_time(kStart), Millis(5));
+  timeouts.on_reported_save_time(3, Millis(1'000'000), kStart);
+  EXPECT_EQ(timeouts.slowest_save_time(kStart), kSaveTimeMax);
+}
+
+TEST(Timeouts, PeersHearNeitherOfARunningWriteNorOfAnotherNodesDisk) {
+  Timeouts timeouts(1);
+  timeouts.note_save(kStart - Millis(5), kStart, true);
+  timeouts.note_save(kStart - Millis(900), kStart, false);
+  timeouts.on_reported_save_time(2, Millis(500), kStart);
+  EXPECT_EQ(timeouts.reported_save_time(kStart), Millis(5));
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::timeouts_test

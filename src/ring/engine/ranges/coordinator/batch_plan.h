@@ -35,7 +35,7 @@ struct BatchFacts {
   /// How long the batch has waited. The count restarts while a replica of its range reports being
   /// busy with slow work, because that is progress.
   base::SteadyTime::duration age{};
-  /// The estimated time of one disk write, from Timeouts::save_time(). Timeouts grow with it.
+  /// The time of one disk write, from Timeouts::slowest_save_time(). Timeouts grow with it.
   base::Millis save_time{};
   /// A batch that is safe to run twice (may_repeat()) is submitted with a deadline. After the
   /// deadline the leader refuses the batch, and this node may run it without the log. This field

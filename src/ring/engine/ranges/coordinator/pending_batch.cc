@@ -104,7 +104,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
                      .is_compound = batch_.is_compound || batch_.is_flush,
                      .is_abandoned = is_abandoned(),
                      .age = age(),
-                     .save_time = node_.timeouts.save_time(node_.environment.now()),
+                     .save_time = node_.timeouts.slowest_save_time(node_.environment.now()),
                      .is_excluded = node_.members.is_excluded(),
                      .is_in_log_datacenter = layout_->is_local,
                      .orders_remote_writes = node_.settings.options.orders_remote_writes};

@@ -291,18 +291,15 @@ base::Millis Founder::await_election() {
   const base::SteadyTime now = node_.environment.now();
   awaits_election_since_ = awaits_election_since_.value_or(now);
   const base::Millis time_limit = (node_.settings.log.election_timeout * kTimeoutsPerTurn) +
-                                  (node_.timeouts.save_time(now) * kSavesPerLeaderChange);
+                                  (node_.timeouts.slowest_save_time(now) * kSavesPerLeaderChange);
   return std::chrono::floor<base::Millis>(*awaits_election_since_ + time_limit - now);
 }
 
 void Founder::on_trial(const SurveyResult& result) {
   const LogTuning& tuning = node_.settings.log;
   Stamp promise;
-  // Each log is identified by a timestamp (ballot), and each node has promised to take no part in
-  // logs below some ballot. This is the highest promise among the nodes that now own the range; if
-  // it is above the existing log's ballot, that log counts as unable to elect a leader. Former
-  // owners raise their promise when they give up the keys, but are left out here, because they
-  // cannot block an election.
+  // If a present owner has promised a ballot above the existing log's, that log counts as unable to
+  // elect a leader. Former owners cannot block an election, so their promises are left out.
   Stamp owners_promise;
   Stamp existing;
   bool is_busy = false;

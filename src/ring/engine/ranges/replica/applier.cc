@@ -74,10 +74,12 @@ void Applier::run(std::weak_ptr<void> owner, log::StoreOperation& operation, boo
 /// Returns those keys of the log entries whose values here may differ from the values to which the
 /// leader has applied the entries. It also sets Operation::deadline.
 ///
-/// Unless this follower is resynchronizing, only a write that has bypassed the log can cause such a
-/// difference. If an entry updates a value from such a write, as an INCR after a SET at DC_ONE may,
-/// the key is returned however old the write is. This replica may have missed the write for good,
-/// because anti-entropy skips a key once a log entry has written it.
+/// A follower checks all keys while it resynchronizes or recovers, or while its index is invalid.
+/// Otherwise it checks a key after an unordered write, and for an unrepeatable effect, such as a
+/// renewal just before the key expires. If an entry updates a value from an unordered write, as an
+/// INCR after a SET at DC_ONE may, the key is returned however old the write is. This replica may
+/// have missed the write for good, because anti-entropy skips a key once a log entry has written
+/// it.
 std::vector<std::string> Applier::find_doubtful_keys() {
   std::vector<std::string> doubtful;
   if (work().entries.empty()) {
@@ -173,18 +175,20 @@ void Applier::on_inspected(const Inspection& found) {
   forget_fetched();
   if (operation_.installs.empty()) {
     apply_effects(std::move(plan.effects));
-    return;
+  } else if (is_current()) {
+    stage_ = MarkingCopy{std::move(plan.effects)};
+    steps_.clear();
+    store();
+  } else {
+    install(std::move(plan.effects));
   }
-  stage_ = MarkingCopy{std::move(plan.effects)};
-  steps_.clear();
-  store();
 }
 
 void Applier::install(PlannedEffects effects) {
   // A crash while the values fetched from the leader are being installed leaves a mixture of old
   // and new keys. The stored hard state must therefore already say that the data matches no log
-  // position.
-  KVF_CHECK(std::holds_alternative<MarkingCopy>(stage_));
+  // position. A Follower saves its changes to the hard state before it passes on entries.
+  KVF_CHECK(std::holds_alternative<MarkingCopy>(stage_) || !is_current());
   stage_ = Installing{std::move(effects)};
   const auto join = Join::start([this, self = share()](bool is_done) {
     auto* const stage = std::get_if<Installing>(&stage_);

@@ -7,6 +7,7 @@
 //          .------------------ no key is doubtful ------------------.
 //   Idle --+--> Inspecting --+-- no fetched value to install -------+--> Applying --> Invalidating
 //                            +--> MarkingCopy --> Installing -------'
+//                            +-- already copying ---^
 //                            '--> the entries are postponed, usually for a LeaderFetch
 //
 // Usually no key is doubtful, and only Applying runs. Invalidating follows only if the store

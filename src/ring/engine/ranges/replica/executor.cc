@@ -35,16 +35,27 @@ std::uint64_t lower_peer_limit(NodeContext& node) {
   return own != 0 && own <= theirs ? 0 : theirs;
 }
 
+/// Returns LogWork::restated_life. Restating costs a read for each renewal, so a ring of one
+/// datacenter does it only while an entry takes longer than a heartbeat to reach a follower's
+/// store.
+base::Millis restated_life(const NodeContext& node, const log::StoreOperation& work) {
+  const base::Millis delay = work.follower_lag + node.timeouts.save_time(node.environment.now());
+  const bool is_needed =
+      node.layout().datacenters().size() > 1 || delay > node.settings.log.heartbeat_interval;
+  return is_needed ? kRestatedLifeMin + delay : base::Millis(0);
+}
+
 }  // namespace
 
 Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot,
-                   std::uint64_t slot, Waitlist& waitlist)
+                   std::uint64_t slot, Waitlist& waitlist, OnWideResult on_wide_result)
     : node_(node),
       replica_(replica),
       ballot_(ballot),
       slot_(slot),
       generation_(node.state.generation()),
-      waitlist_(waitlist) {}
+      waitlist_(waitlist),
+      on_wide_result_(on_wide_result) {}
 
 void Executor::run(log::StoreOperation& work, bool is_forced, SyncListener* listener,
                    base::Callback<void()> done) {
@@ -261,13 +272,12 @@ void Executor::execute(base::Callback<void()> done) {
                        .steps = steps_,
                        .is_forced = is_forced_,
                        .has_other_ranges = node_.layout().ranges().size() > 1,
-                       .restated_life = node_.layout().datacenters().size() > 1
-                                            ? kRestatedLifeMin + work.distant_lag
-                                            : base::Millis(0),
+                       .restated_life = restated_life(node_, work),
                        .restates_dumps = restates_dumps_,
                        .peer_item_bytes_max = lower_peer_limit(node_),
                        .extra_time = work.extra_time,
-                       .sync_listener = listener_},
+                       .sync_listener = listener_,
+                       .on_wide_result = on_wide_result_},
                       [this, done = std::move(done)](LogExecuted&& executed) mutable {
                         on_executed(std::move(executed));
                         done();

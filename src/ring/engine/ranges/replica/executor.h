@@ -33,8 +33,10 @@ inline constexpr base::Millis kWatchExpiryMargin{5};
 
 class Executor {
  public:
+  using OnWideResult = decltype(LogWork::on_wide_result);
+
   Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot, std::uint64_t slot,
-           Waitlist& waitlist);
+           Waitlist& waitlist, OnWideResult on_wide_result);
 
   /// Runs the jobs of `work` on the store, fills in their entries and the outcome, and calls `done`
   /// after run() has returned. The outcome means nothing if the store has closed. `listener` may be
@@ -72,6 +74,7 @@ class Executor {
   std::uint64_t slot_;
   std::uint64_t generation_;
   Waitlist& waitlist_;
+  OnWideResult on_wide_result_;
   AbsentKeys absent_;
   LastWrites last_writes_;
   bool restates_dumps_ = false;

@@ -530,10 +530,10 @@ std::vector<RangeStatus> RangeLogs::statuses() const {
   return statuses;
 }
 
-bool RangeLogs::are_up_to_date() const {
-  return std::ranges::all_of(directory_.own_statuses(), [this](const RangeStatus& status) {
+bool RangeLogs::are_all(bool (log::Replica::*test)() const) const {
+  return std::ranges::all_of(directory_.own_statuses(), [&](const RangeStatus& status) {
     const RangeReplica* const replica = find(status.config.ballot);
-    return replica != nullptr && replica->log().is_up_to_date();
+    return replica != nullptr && (replica->log().*test)();
   });
 }
 

@@ -92,10 +92,12 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Returns a message for the operator that explains why a range cannot get a new log, and so has
   /// no leader. Returns an empty string if no range has that problem.
   std::string obstacle() const;
+  /// Whether no replica of this node lags by more than a heartbeat, however slow its disk is.
+  bool are_prompt() const { return are_all(&log::Replica::is_prompt); }
 
   // The following functions implement LocalLogs.
   bool has_logs() const override { return directory_.is_on(); }
-  bool are_up_to_date() const override;
+  bool are_up_to_date() const override { return are_all(&log::Replica::is_up_to_date); }
   base::Millis site_lag_of(NodeId id) const override;
   bool leads(const LeaderTerm& term) const override;
   bool on_fetch(const LeaderTerm& term, NodeId follower, OpenFetch fetch) override;
@@ -106,6 +108,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool release(const PlaceSet& places) override;
 
  private:
+  bool are_all(bool (log::Replica::*test)() const) const;
   /// This node's request that the voter `founder` create a new log from this node's data, after an
   /// operator has resolved a conflict between log histories in favour of this node. The node's
   /// status messages carry the request until `until`. See RangeStatusV4Fields::founder.

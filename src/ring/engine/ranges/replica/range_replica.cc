@@ -83,7 +83,8 @@ RangeReplica::RangeReplica(NodeContext& node, const Collaborators& collaborators
       applier_(node, collaborators.replica, collaborators.unrepairable, config_.ballot, slot_,
                std::move(on_fetched)),
       waitlist_(waitlist_ports()),
-      executor_(node, collaborators.replica, config_.ballot, slot_, waitlist_),
+      executor_(node, collaborators.replica, config_.ballot, slot_, waitlist_,
+                Executor::OnWideResult::to<&RangeReplica::on_wide_result>(this)),
       resync_(node, puller_, config_.ballot, places_, [this] { on_copied(); }) {}
 
 Waitlist::Ports RangeReplica::waitlist_ports() {
@@ -276,10 +277,10 @@ void RangeReplica::step() {
     node_.log(base::LogLevel::Info, "this node now leads a range",
               {{"range", name_of(places_)}, {"term", std::to_string(log_.hard_state().term)}});
   }
-  // Wake the node as soon as the replica has caught up with its leader, so that the node tells its
-  // worker threads. They allow client-side caching only while the node's replicas are up to date.
-  const bool has_caught_up =
-      !std::exchange(was_up_to_date_, log_.is_up_to_date()) && was_up_to_date_;
+  // Wake the node as soon as the replica has caught up with its leader, so that the node ends its
+  // recovery, and lets its worker threads allow client-side caching.
+  const std::pair closeness(log_.is_up_to_date(), log_.is_prompt());
+  const bool has_caught_up = std::exchange(closeness_, closeness) < closeness;
   const bool has_new_rival = std::exchange(rival_, log_.rival()) != log_.rival();
   if (std::exchange(announced_, state) != state || has_caught_up || has_new_rival) {
     node_.wake();
@@ -360,15 +361,19 @@ void RangeReplica::review_stall() {
     // The running store operation is slow because of a script, so its duration must not be recorded
     // as a sample of the disk's latency.
     saving_since_.reset();
-    // When the script ends, this node's event loop processes all the script's writes at once, and
-    // sends no heartbeat meanwhile. That takes less time than the Redis server has needed for the
-    // script, so ask the peers to tolerate a silence as long as the script has run so far.
-    const auto elapsed = std::chrono::floor<base::Millis>(now - execution_->began);
-    node_.timeouts.on_busy(node_.self(), std::min(elapsed, kScriptPauseMax), now);
   }
   execution_->busy = node_.timeouts.mark_busy(deadline);
   node_.store.extend_timeout(
       std::chrono::ceil<base::Millis>(now - std::exchange(execution_->extended_until, now)));
+}
+
+/// The node sends no heartbeat while it works through the keys that a script has written. Its peers
+/// therefore excuse it as they do for a command that names that many keys.
+void RangeReplica::on_wide_result(std::size_t weight) {
+  saving_since_.reset();
+  slow_work_ = node_.timeouts.mark_busy(node_.environment.now() + wide_work_time(weight));
+  transport_.announce_busy(weight);
+  renew_pause(node_, slow_work_, weight);
 }
 
 /// Returns how much longer than its usual timeout the store may take for the operation `work`. That

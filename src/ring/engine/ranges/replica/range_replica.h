@@ -136,6 +136,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   /// size in bytes that stands for the operation's number of keys (see key_weight.h).
   base::Millis extra_time_for(const log::StoreOperation& work, std::size_t weight) const;
   void review_stall();
+  void on_wide_result(std::size_t weight);
   void follow_clock();
   /// Reports to the coordinators of the requests in `work` that the store has closed while running
   /// them.
@@ -193,7 +194,7 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   bool is_forced_ = false;
   bool is_touched_ = false;
   bool has_timer_ = false;
-  bool was_up_to_date_ = false;
+  std::pair<bool, bool> closeness_{};  // Whether the log was up to date, and whether it was prompt.
   bool is_stopped_ = false;
 };
 

@@ -1,4 +1,5 @@
 // A range's log on Redis: marks, order, pools, and servers that refuse work or lose data.
+#include "ring/model/key_weight.h"
 #include "tests/unit/ring/stores/redis_log/redis_log_rig.h"
 
 namespace kvferry::convergence::redis_execute_test {
@@ -88,6 +89,26 @@ TEST_P(RedisLog, AScriptThatWritesVeryManyKeysLeavesNoRecordsToTheNextWork) {
   node.ask("CLIENT KILL TYPE normal");
   EXPECT_THAT(node.hard_state_after_restart(), ElementsAre("1"));
   EXPECT_EQ(node.step_of("k16384"), 1U);
+}
+
+TEST_P(RedisLog, ReportsTheWeightOfAScriptThatTurnsOutToWriteManyKeys) {
+  LogNode node;
+  node.lead({{"EVAL", "for i = 1, 1000 do redis.call('SET', 'k' .. i, 1) end", "0"},
+             {"EVAL", "redis.call('SET', 'large', string.rep('x', 1000000))", "0"}});
+  EXPECT_THAT(node.wide_results, IsEmpty());
+
+  EXPECT_THAT(
+      node.lead(
+          {{"EVAL", "for i = 1, 9000 do redis.call('DEL', 'k' .. i) end return 7", "0"}, "INCR n"}),
+      ElementsAre(":7\r\n", ":1\r\n"));
+  EXPECT_THAT(node.wide_results, ElementsAre(weight_of_keys(9000)));
+  EXPECT_EQ(node.step_of("k1000"), 2U);
+
+  node.lead({{"EVAL",
+              "local keys = {} for i = 1, 7000 do keys[i] = 'k' .. i end "
+              "redis.call('UNLINK', unpack(keys))",
+              "0"}});
+  EXPECT_EQ(node.wide_results.size(), 2U) << "one command with many keys";
 }
 
 TEST_P(RedisLog, AScriptWithManyKeysVersionsOnlyThoseThatItWrites) {

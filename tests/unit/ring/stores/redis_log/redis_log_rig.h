@@ -90,8 +90,10 @@ class LogNode : public rig::StoreRig {
     work.peer_item_bytes_max = peer_item_bytes_max;
     work.restated_life = restated_life;
     work.restates_dumps = restates_dumps;
+    work.on_wide_result = decltype(work.on_wide_result)::to<&LogNode::on_wide_result>(this);
     store->execute(work, std::move(done));
   }
+  void on_wide_result(std::size_t weight) { wide_results.push_back(weight); }
   /// Returns the replies, and sets `executed` and `effects`.
   std::vector<std::string> lead(const std::vector<Line>& lines) {
     executed = run<LogExecuted>([&](auto done) { begin_leading(lines, std::move(done)); });
@@ -132,6 +134,7 @@ class LogNode : public rig::StoreRig {
   bool restates_dumps = false;
   std::uint64_t peer_item_bytes_max = 0;
   std::uint64_t step_count = 0;
+  std::vector<std::size_t> wide_results;
   LogExecuted executed;
   std::vector<Effect> effects;
 
