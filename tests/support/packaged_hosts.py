@@ -101,7 +101,7 @@ class PackagedHosts:
     def __init__(self, folder: Path, network: Network, io: str):
         if not os.path.exists(SSHD):
             pytest.skip("sshd is missing; ./test --full installs it")
-        self.folder, self.hosts = folder, network.hosts
+        self.folder, self.network, self.hosts = folder, network, network.hosts
         self.ssh_folder = folder / "ssh"
         self.ssh_folder.mkdir()
         make_ssh_key(self.ssh_folder / "key")

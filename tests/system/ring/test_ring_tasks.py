@@ -281,6 +281,7 @@ def test_a_node_is_not_restarted_with_its_earlier_files_if_another_has_failed_me
     assert "the ring cannot spare this node" in output and installed(reader) == before, output
 
 
+@pytest.mark.slow
 def test_a_node_that_does_not_start_with_its_new_files_gets_the_earlier_ones_back(reader):
     before, first_pids = installed(reader), pids(reader)
     reader.edit(" ring:\n+  stats_listen: 127.0.0.1:22")  # The host's sshd has that port.
@@ -316,6 +317,15 @@ def test_with_one_node_down_a_deployment_stops_no_second_one_but_repairs_the_fir
     reader.type("for n in 1 2 3; do ssh root@10.0.$n.2 systemctl stop kvferry; done")
     assert reader.type("kvferry-deploy ring").count(": started") == 3
     assert ask(reader, HOSTS[2], (tmp_path / "ring/app.pw").read_text().strip(), "strlen 7") == "(integer) 500000\n"
+
+
+def test_a_node_that_reaches_all_members_is_not_stopped_while_one_of_them_cannot_connect_to_another(reader):
+    first_pids, leader = pids(reader), leader_of(reader)
+    source, destination = (host for host in reader.site.hosts[1:4] if host.address != leader)
+    reader.site.network.drop([source], [destination], 8101)
+    reader.type(f"until ssh root@{leader} kvferry ring status --wait 0 | grep '^wait: '; do sleep .2; done")
+    output = deploy_failing(reader, "--restart --wait 1 ring " + leader)
+    assert "wait: stop no node yet" in output and "cannot spare it" in output and pids(reader) == first_pids, output
 
 
 def test_an_older_copy_of_the_directory_is_refused_unless_it_is_forced(reader, tmp_path):
