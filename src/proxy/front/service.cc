@@ -87,7 +87,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   sessions_.push_back(*session);
   ++live_;
   if (!has_entered) {
-    stats_->connections_rejected.add(1);
+    stats_->connections_rejected.add(refusal_.empty() ? 1 : 0);  // Otherwise no limit is at fault.
     session->reject(refusal);
     return;
   }
@@ -108,7 +108,7 @@ void Service::refuse_handshake(const PeerAddress& peer, bool has_entered) {
     listener_limit_->leave();
     process_limit_.leave();
   }
-  stats_->connections_rejected.add(1);
+  stats_->connections_rejected.add(refusal_.empty() ? 1 : 0);
   if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
     hub->write(watch::Stream::ConnEvents, conn_close_fields(peer, "error"), watch_source());
   }
