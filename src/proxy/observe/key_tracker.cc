@@ -188,9 +188,12 @@ std::vector<HotKey> KeyTracker::hot_keys(std::string_view pool, std::size_t coun
   }
   std::vector<HotKey> top = take_top_keys(merged, count, &HotKey::samples);
   const double weight = weight_of_sample(now);
+  // A key is in the report only because it was sampled at all, which happens to any rare key now
+  // and then. Its first sample therefore stands for one request, and not for 1 / sampling of them.
+  const double first_sample = settings().sampling;
   for (HotKey& key : top) {
     const auto samples = static_cast<double>(key.samples);
-    key.requests_per_second = samples * weight;
+    key.requests_per_second = (first_sample + (samples - 1)) * weight;
     key.share = samples / static_cast<double>(std::max(totals[key.pool], key.samples));
   }
   return top;

@@ -20,8 +20,13 @@ namespace {
 
 using base::JsonWriter;
 
-/// Writes the fields of a report that has at most `count` entries.
-using TrafficReport = std::function<void(std::size_t count, JsonWriter& json)>;
+struct TrafficQuery {
+  std::size_t count = 0;     // The report has at most this many entries.
+  bool is_per_pool = false;  // A report of keys has that many for each pool.
+};
+
+/// Writes the fields of a report.
+using TrafficReport = std::function<void(const TrafficQuery& query, JsonWriter& json)>;
 
 admin::AdminServer::Handler serve_traffic_report(TrafficReport report) {
   return [report = std::move(report)](const http::Request& request) {
@@ -33,9 +38,13 @@ admin::AdminServer::Handler serve_traffic_report(TrafficReport report) {
           .status = 400,
           .body = fmt::format("count must be from 1 to {}\n", observe::kReportedKeysMax)};
     }
+    const std::optional<std::string> per = http::query_value(request.query, "per");
+    if (per && *per != "pool") {
+      return http::Response{.status = 400, .body = "write per=pool, or leave it out\n"};
+    }
     JsonWriter json;
     json.open('{');
-    report(*count, json);
+    report({.count = *count, .is_per_pool = per.has_value()}, json);
     json.close('}');
     return http::Response{.content_type = "application/json", .body = json.take()};
   };
@@ -61,21 +70,20 @@ void open_key_object(std::string_view pool, const std::optional<std::string>& na
   json.field("key_hash", observe::hash_text(hash));
 }
 
-void write_hot_keys(const observe::KeyTracker& tracker, std::size_t count, JsonWriter& json) {
-  open_key_list(tracker.settings(), json);
-  for (const observe::HotKey& key : tracker.hot_keys({}, count, base::SteadyTime::clock::now())) {
+void write_hot_keys(const observe::KeyTracker& tracker, std::string_view pool, std::size_t count,
+                    JsonWriter& json) {
+  for (const observe::HotKey& key : tracker.hot_keys(pool, count, base::SteadyTime::clock::now())) {
     open_key_object(key.pool, key.name, key.hash, json);
     json.literal_field("requests_per_second", fmt::format("{:.1f}", key.requests_per_second));
     json.literal_field("share", fmt::format("{:.4f}", key.share));
     json.field("samples", key.samples);
     json.close('}');
   }
-  json.close(']');
 }
 
-void write_big_keys(const observe::KeyTracker& tracker, std::size_t count, JsonWriter& json) {
-  open_key_list(tracker.settings(), json);
-  for (const observe::BigKey& key : tracker.big_keys({}, count)) {
+void write_big_keys(const observe::KeyTracker& tracker, std::string_view pool, std::size_t count,
+                    JsonWriter& json) {
+  for (const observe::BigKey& key : tracker.big_keys(pool, count)) {
     const base::WallTime seen_at =
         base::WallTime::clock::now() - observe::age_of(key, base::SteadyTime::clock::now());
     open_key_object(key.pool, key.name, key.size.hash, json);
@@ -84,7 +92,22 @@ void write_big_keys(const observe::KeyTracker& tracker, std::size_t count, JsonW
     json.field("seen_at", static_cast<std::uint64_t>(base::WallTime::clock::to_time_t(seen_at)));
     json.close('}');
   }
-  json.close(']');
+}
+
+/// `write_keys` writes the entries of one pool, or of all pools if the name is empty.
+admin::AdminServer::Handler serve_key_report(const observe::KeyTracker& tracker,
+                                             decltype(&write_hot_keys) write_keys) {
+  return serve_traffic_report([&tracker, write_keys](const TrafficQuery& query, JsonWriter& json) {
+    open_key_list(tracker.settings(), json);
+    if (query.is_per_pool) {
+      for (const std::string& pool : tracker.pools()) {
+        write_keys(tracker, pool, query.count, json);
+      }
+    } else {
+      write_keys(tracker, {}, query.count, json);
+    }
+    json.close(']');
+  });
 }
 
 /// Returns the words of `request` that the admin port may show, which never include a value. A
@@ -142,21 +165,16 @@ void write_slow_log(const front::SlowLog& log, bool exposes_keys, std::size_t co
 
 void add_traffic_routes(admin::AdminServer& server, const observe::KeyTracker& keys,
                         const front::SlowLog& slow_log) {
-  server.add_route("GET", "/hotkeys",
-                   serve_traffic_report([&keys](std::size_t count, JsonWriter& json) {
-                     write_hot_keys(keys, count, json);
-                   }),
+  server.add_route("GET", "/hotkeys", serve_key_report(keys, write_hot_keys),
                    "the most requested keys, as JSON");
-  server.add_route("GET", "/bigkeys",
-                   serve_traffic_report([&keys](std::size_t count, JsonWriter& json) {
-                     write_big_keys(keys, count, json);
-                   }),
+  server.add_route("GET", "/bigkeys", serve_key_report(keys, write_big_keys),
                    "the keys with the largest requests or replies, as JSON");
-  server.add_route("GET", "/slowlog",
-                   serve_traffic_report([&keys, &slow_log](std::size_t count, JsonWriter& json) {
-                     write_slow_log(slow_log, keys.settings().exposes_keys, count, json);
-                   }),
-                   "the latest slow requests, as JSON");
+  server.add_route(
+      "GET", "/slowlog",
+      serve_traffic_report([&keys, &slow_log](const TrafficQuery& query, JsonWriter& json) {
+        write_slow_log(slow_log, keys.settings().exposes_keys, query.count, json);
+      }),
+      "the latest slow requests, as JSON");
 }
 
 }  // namespace kvferry::runtime

@@ -55,10 +55,17 @@ TEST(KeyTracker, MergesWorkersAndKeepsPoolsApart) {
   const std::vector<HotKey> keys = tracker.hot_keys({}, 2, at(2));
   ASSERT_EQ(keys.size(), 2U);
   EXPECT_EQ(keys[0].name, "x");
-  EXPECT_DOUBLE_EQ(keys[0].requests_per_second, 300);
+  EXPECT_DOUBLE_EQ(keys[0].requests_per_second, (1 + (59 * 10)) / 2.0);
   EXPECT_DOUBLE_EQ(keys[0].share, 0.75);
   EXPECT_EQ(keys[1].pool, "b");
   EXPECT_EQ(tracker.hot_keys("b", 9, at(2)).size(), 1U);
+}
+
+TEST(KeyTracker, ASingleSampleStandsForOneRequest) {
+  KeyTracker tracker;
+  tracker.configure({.sampling = 0.01}, at(0));
+  count(*tracker.open(0, "a"), "x", 1);
+  EXPECT_NEAR(tracker.hot_keys({}, 1, at(5)).at(0).requests_per_second, 0.2, 1e-9);
 }
 
 TEST(KeyTracker, ASteadyRateSurvivesHalvingAndAnIdleKeyFades) {
