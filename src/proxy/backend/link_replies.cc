@@ -214,8 +214,14 @@ void Link::hand_over_part(Call& call, ReplyCode code, std::string_view bytes, bo
 }
 
 /// Fails the link if the server has rejected a storage command's line, because the server may then
-/// read the value as commands, and answer those too.
+/// read the value as commands, and answer those too. Records a memcached server's refusal.
 void Link::check_step(memcache::Command command, ReplyCode code, std::string_view bytes) {
+  if (!memcache::is_error(code)) [[likely]] {
+    return;
+  }
+  if (resp_ == nullptr) {
+    stats_.last_refusal.note(bytes, loop_.now());
+  }
   if (memcache::has_value(command) &&
       (code == ReplyCode::Error || code == ReplyCode::ClientError) && phase() == Phase::Up) {
     fail(Failure{.kind = FailureKind::BadReply,

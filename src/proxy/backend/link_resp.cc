@@ -160,6 +160,7 @@ bool Link::fail_if_refused(const Call& call, std::string_view error) {
     fail(handshake_failure(refusal, error));
     return true;
   }
+  stats_.last_refusal.note(error, loop_.now());
   if (use_ == Use::Shared && counts_towards_ejection(host_.options(), error)) {
     owes_word_ = is_reply_a_failure_ = true;
     host_.on_link_failed(*this, {.kind = FailureKind::Down, .evidence = error});

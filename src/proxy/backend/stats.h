@@ -12,6 +12,7 @@
 #include "core/base/histogram.h"
 #include "core/call/failure.h"
 #include "proxy/backend/key_outcomes.h"
+#include "proxy/backend/last_refusal.h"
 
 namespace kvferry::backend {
 
@@ -88,6 +89,7 @@ struct BackendStats {
 
   std::array<base::Counter, kFailureKinds> failures;  // Calls, by cause.
   base::Histogram latency;                            // From queueing a request to its reply.
+  LastRefusal last_refusal;
 };
 
 }  // namespace kvferry::backend

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "core/protocol/redis_commands/command_table.h"
@@ -304,6 +305,32 @@ MetricValue if_down(const BackendView& view, MetricValue value) {
   return view.ejections.down_since == 0 ? MetricValue() : std::move(value);
 }
 
+/// Returns the latest refusal that any worker has received.
+std::optional<backend::LastRefusal::Refusal> last_refusal(const BackendView& view) {
+  std::optional<backend::LastRefusal::Refusal> last;
+  for (const StatsRegistry::BackendEntry& entry : view.workers) {
+    const auto refusal = entry.stats->last_refusal.get();
+    if (refusal && (!last || refusal->at > last->at)) {
+      last = refusal;
+    }
+  }
+  return last;
+}
+
+MetricValue refusal_code(const BackendView& view) {
+  const auto refusal = last_refusal(view);
+  return refusal ? MetricValue(std::string(refusal->code)) : MetricValue();
+}
+
+MetricValue refusal_age_seconds(const BackendView& view) {
+  const auto refusal = last_refusal(view);
+  if (!refusal) {
+    return {};
+  }
+  return static_cast<std::uint64_t>((base::SteadyTime::clock::now() - refusal->at) /
+                                    base::Seconds(1));
+}
+
 template <auto Member>
 MetricValue delete_figure(const BackendView& view) {
   const std::optional<backend::DeleteStats>& figures = view.ejections.deletes;
@@ -361,6 +388,9 @@ constexpr auto kBackendMetrics = metric_table<BackendView>(
         {backend_states, "", "kvferry_backend_state", "1 for `up`, `down` or `ejected`", "state"},
         {[](const BackendView& b) { return if_down(b, b.ejections.down_reason); }, "down_reason"},
         {[](const BackendView& b) { return if_down(b, b.ejections.down_since); }, "down_since"},
+        {field<&BackendView::ejections, &Ejections::is_checked>, "checked"},
+        {refusal_code, "last_refusal"},
+        {refusal_age_seconds, "last_refusal_age_seconds"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.role); }, "role"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.shard); }, "shard"},
         {[](const BackendView& b) { return if_has_role(b, b.entry().membership.zone); }, "zone"},

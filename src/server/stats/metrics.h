@@ -44,6 +44,7 @@ struct Ejections {
   std::uint64_t last_at_us = 0;  // Unix time, or 0.
   std::uint64_t down_since = 0;  // Unix time in seconds, or 0 while the backend is up.
   std::string down_reason{};
+  bool is_checked = false;                        // The server gets regular health checks.
   std::optional<backend::DeleteStats> deletes{};  // Only with a `delete_log`.
 };
 

@@ -200,6 +200,7 @@ void MetricsCollector::add_process(admin::MetricsModel& model) const {
         .last_at_us = static_cast<std::uint64_t>(last / base::Micros(1)),
         .down_since = static_cast<std::uint64_t>(base::WallTime::clock::to_time_t(outage.since)),
         .down_reason = outage.reason,
+        .is_checked = keeper->is_watched(backend.label),
         .deletes = deletes == nullptr ? std::nullopt : std::optional(deletes->figures())};
   };
   stats::add_metrics({.process = process,

@@ -511,6 +511,11 @@ std::optional<Outage> PoolKeeper::outage(const std::string& label) const {
   return server == nullptr ? std::nullopt : server->outage();
 }
 
+bool PoolKeeper::is_watched(const std::string& label) const {
+  const ServerKeeper* const server = find(label);
+  return server != nullptr && server->is_watched();
+}
+
 std::shared_ptr<backend::DeleteLog> PoolKeeper::delete_log(const std::string& label) const {
   const ServerKeeper* const server = find(label);
   return server == nullptr ? nullptr : server->delete_log();

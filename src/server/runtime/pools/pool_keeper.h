@@ -69,6 +69,8 @@ class PoolKeeper {
   base::WallTime ejected_at(const std::string& label) const;
   /// Returns why and since when that backend is down, or nothing if it is up or unknown.
   std::optional<Outage> outage(const std::string& label) const;
+  /// Returns whether that backend gets regular health checks.
+  bool is_watched(const std::string& label) const;
   /// Returns that backend's delete log, or null.
   std::shared_ptr<backend::DeleteLog> delete_log(const std::string& label) const;
 

@@ -117,6 +117,8 @@ class ServerKeeper {
   base::WallTime ejected_at() const { return ejected_at_; }
   /// Returns nothing while the server is up.
   std::optional<Outage> outage() const;
+  /// Whether the server's health is checked, and not only whether it has ever answered.
+  bool is_watched() const;
 
   /// The server gets no new requests, and those in flight have `grace` to finish.
   void take_out(base::Millis grace);
@@ -143,8 +145,6 @@ class ServerKeeper {
   void probe();
   void on_probed(bool is_well);
   void note_contact(bool is_well);
-  /// Whether the server's health is checked, and not only whether it has ever answered.
-  bool is_watched() const;
   void flush();
   void on_flushed(bool is_done);
   void follow_doubt(bool is_well);

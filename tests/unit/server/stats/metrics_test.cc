@@ -220,7 +220,7 @@ TEST_F(Metrics, JsonShowsListenersBackendsAndRoutes) {
       R"("stalled_client":0,"stalled_body":0,"login":0,"late_login":0,"denied":0,)"
       R"("output_limit":0},"redis_errors":{},"redirects":0,"latency_buckets_us":{"104":1}}],)",
       R"("backends":[{"pool":"alpha","label":"one","address":"10.0.0.1:11211","state":"ejected",)"
-      R"("circuit_open":false,"links":1015,"inflight":1016,"queue_bytes":1017,)"
+      R"("checked":false,"circuit_open":false,"links":1015,"inflight":1016,"queue_bytes":1017,)"
       R"("requests":1018,"received_bytes":1019,)"
       R"("sent_bytes":1020,"connects":1021,"ejections":1022,"repeats":1028,)"
       R"("late_replies":1029,"stray_replies":0,"stalls":0,)"
