@@ -48,13 +48,22 @@ def fixture_page(chromium):
     assert chromium.problems() == []
 
 
-def save_screenshot(page, name: str):
+def save_screenshot(page, name: str, is_whole_page: bool = True):
     if folder := os.environ.get("KVFERRY_SCREENSHOTS"):
         size = page.driver.execute_cdp_cmd("Page.getLayoutMetrics", {})["cssContentSize"]
         size["width"] = page.run("return innerWidth")
-        picture = page.driver.execute_cdp_cmd("Page.captureScreenshot",
-                                              {"captureBeyondViewport": True, "clip": {**size, "scale": 1}})
+        area = {"captureBeyondViewport": True, "clip": {**size, "scale": 1}} if is_whole_page else {}
+        picture = page.driver.execute_cdp_cmd("Page.captureScreenshot", area)
         (Path(folder) / (name + ".png")).write_bytes(base64.b64decode(picture["data"]))
+
+
+def save_screens(page, name: str):
+    """Saves the whole page on a desktop, and its first screen in a low window and on a phone."""
+    if os.environ.get("KVFERRY_SCREENSHOTS"):
+        for width, height, scheme in ((390, 660, "dark"), (390, 660, "light"), (1280, 700, "dark"), (1280, 900, "light")):
+            page.emulate(width, height, scheme)
+            page.run("scrollTo(0, 0); return new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+            save_screenshot(page, "%s-%dx%d-%s" % (name, width, height, scheme), is_whole_page=height == 900)
 
 
 def readout(page, chart: str) -> list:
@@ -67,7 +76,7 @@ def check_first_screen(page, selector: str, text: str):
     for width, height in ((390, 660), (1280, 600)):
         page.emulate(width, height)
         page.wait(lambda: page.run("const found = document.querySelector(arguments[0]); return innerWidth === arguments[2]"
-                                   " && found.innerText.includes(arguments[1])"
+                                   " && found.checkVisibility() && found.innerText.includes(arguments[1])"
                                    " && found.getBoundingClientRect().bottom + scrollY <= innerHeight", selector, text, width),
                   "%s is on the first screen at %d pixels" % (text, width))
 

@@ -14,15 +14,35 @@ export class HttpError extends Error {
 }
 
 let token = load(TOKEN_ITEM);
+let isOnTrial = false;
 
 export function hasToken() {
   return token !== "";
 }
 
+/** Whether the server has yet to accept the token. */
+export function isTokenOnTrial() {
+  return isOnTrial;
+}
+
 /** @param {string} value The new token. An empty one signs out. */
 export function setToken(value) {
   token = value;
-  save(TOKEN_ITEM, value);
+  isOnTrial = hasToken();
+  save(TOKEN_ITEM, "");
+}
+
+/** Keeps the token for a reload of the page, now that the server has accepted it. */
+export function keepToken() {
+  if (isOnTrial) {
+    isOnTrial = false;
+    save(TOKEN_ITEM, token);
+  }
+}
+
+/** Whether the token has a character that no HTTP header may hold. */
+export function hasUnsendableToken() {
+  return /[^\t -~\u0080-\u{10ffff}]/u.test(token);
 }
 
 /**

@@ -22,6 +22,7 @@ import { note } from "./widgets.js";
  * @property {string} id
  * @property {(value: Value) => string} format
  * @property {Series[]} series
+ * @property {string} [idle] What a gap in the first series means.
  */
 
 /** chart.min.js defines this global, unless the build had no Chart.js. */
@@ -32,6 +33,9 @@ const TICK_STEPS_MS = [30_000, 60_000, 120_000, 300_000];
 const TICKS_MAX = 3;
 /** A label in this part of the time axis would be cut off by the right edge. */
 const UNLABELLED_FRACTION = 0.13;
+/** A line that covers less of the time axis is hard to see, and that of a single point has no length, so their points get dots. */
+const VISIBLE_FRACTION = 0.02;
+const DOT_RADIUS = 3;
 
 /**
  * @param {string} label
@@ -46,8 +50,9 @@ function evictionSeries(label, color, read) {
 /** @type {Panel[]} */
 const PANELS = [
   { id: "requests", format: count, series: [{ label: "per second", color: "accent", of: (rates) => rates.clients.requests }] },
-  { id: "hit-rate", format: percent, series: [{ label: "of reads", color: "good", isOptional: true, of: (rates) => rates.hitRate }] },
-  { id: "latency", format: microseconds, series: [
+  { id: "hit-rate", format: percent, idle: "No reads", series: [
+    { label: "of reads", color: "good", isOptional: true, of: (rates) => rates.hitRate }] },
+  { id: "latency", format: microseconds, idle: "Nothing served", series: [
     { label: "median", color: "accent", of: (rates) => rates.clients.p50Us },
     { label: "99th percentile", color: "violet", of: (rates) => rates.clients.p99Us }] },
   { id: "errors", format: count, series: [
@@ -104,19 +109,55 @@ function byteStep(panel) {
   return 2 ** Math.ceil(Math.log2(Math.max(TICKS_MAX, ...sizes) / TICKS_MAX));
 }
 
+/** Returns the first and the last time of the time axis. */
+function timeAxis() {
+  const toMs = history.at(-1)?.atMs ?? Date.now();
+  return [Math.min(history[0]?.atMs ?? toMs, toMs - WINDOW_MS_MIN), toMs];
+}
+
+/**
+ * Returns the radius of each point. Hit rate and latency have gaps while no request arrives, so a burst is a short line.
+ * @param {{x: number, y: number | null}[]} data
+ */
+function dotRadii(data) {
+  const [fromMs, toMs] = timeAxis();
+  const radii = data.map(() => 0);
+  let start = 0;
+  data.forEach(({ x, y }, index) => {
+    if (y === null) {
+      start = index + 1;
+    } else if ((data[index + 1]?.y ?? null) === null && x - data[start].x < VISIBLE_FRACTION * (toMs - fromMs)) {
+      radii.fill(DOT_RADIUS, start, index + 1);
+    }
+  });
+  return radii;
+}
+
+/**
+ * Explains a readout without a value.
+ * @param {Panel} panel
+ * @param {{x: number, y: number | null}[]} data
+ */
+function idleNote({ idle }, data) {
+  // The latest point has no values at all after a failed or a first reading.
+  const isIdle = idle !== undefined && data.at(-1)?.y === null && Object.keys(history.at(-1)?.values ?? {}).length > 0;
+  const last = data.findLast(({ y }) => y !== null) ?? data[0];
+  return isIdle && element("span", "idle", `${idle} since ${timeOfDay(last.x)}`);
+}
+
 /**
  * @param {Panel} panel
  * @returns {ChartOptions<"line">}
  */
 function optionsOf(panel) {
-  const toMs = history.at(-1)?.atMs ?? Date.now();
-  const fromMs = Math.min(history[0]?.atMs ?? toMs, toMs - WINDOW_MS_MIN);
+  const [fromMs, toMs] = timeAxis();
   const ticks = { color: colorOf("muted"), font: { size: 11, family: getComputedStyle(document.body).fontFamily } };
   return {
     animation: false,
     maintainAspectRatio: false,
     interaction: { mode: "index", intersect: false },
-    elements: { point: { radius: 0 }, line: { borderWidth: 1.75, borderJoinStyle: "round" } },
+    layout: { padding: { right: DOT_RADIUS + 1 } },
+    elements: { line: { borderWidth: 1.75, borderJoinStyle: "round" } },
     scales: {
       x: {
         type: "linear", min: fromMs, max: toMs, grid: { display: false, drawBorder: false },
@@ -152,7 +193,7 @@ function drawPanel(panel, index) {
   find(`#${panel.id}`, HTMLElement).hidden = shown.length === 0;
   render(`#${panel.id} .readout`, ...shown.map(({ label, color, data }) => element("div", "",
     element("b", "", panel.format(data.at(-1)?.y)),
-    element("small", "", element("span", `swatch ${color}`), label))));
+    element("small", "", element("span", `swatch ${color}`), label))), shown.length > 0 && idleNote(panel, shown[0].data));
 
   if (!Chart) {
     render(`#${panel.id} .plot`, note("This kvferry was built without Chart.js, so it draws no charts."));
@@ -164,10 +205,12 @@ function drawPanel(panel, index) {
   chart.options = optionsOf(panel);
   chart.data.datasets.splice(shown.length);
   shown.forEach(({ label, color, data }, series) => {
-    chart.data.datasets[series] ??= { data: [], fill: series === 0 };
+    chart.data.datasets[series] ??= { data: [], fill: series === 0, clip: false };
     Object.assign(chart.data.datasets[series], {
       label,
       data,
+      pointRadius: dotRadii(data),
+      pointBackgroundColor: colorOf(color),
       borderColor: colorOf(color),
       backgroundColor: `${colorOf(color)}1f`,
     });

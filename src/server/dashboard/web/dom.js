@@ -2,6 +2,25 @@
 
 /** @typedef {Node | string | null | undefined | false} Child The last three values are left out. */
 
+/** An IPv4 address with its port and punctuation, if any, or the port of any other host. */
+const ADDRESS = /(\(?\b\d{1,3}(?:\.\d{1,3}){3}(?::\d+)?\b[),;.]*|:\d{2,5}\b)/;
+
+/**
+ * Keeps a line from breaking inside a number of an address, where other words break at any character.
+ * @param {string} text
+ * @returns {Node[]}
+ */
+function protectAddresses(text) {
+  return text.split(ADDRESS).map((part, index) => {
+    if (index % 2 === 0) {
+      return document.createTextNode(part);
+    }
+    const span = Object.assign(document.createElement("span"), { className: part.startsWith(":") ? "unbroken" : "address" });
+    span.append(...part.split(/(?<=\.)|(?=:)/).flatMap((number) => [document.createElement("wbr"), number]).slice(1));
+    return span;
+  });
+}
+
 /**
  * @template {keyof HTMLElementTagNameMap} Tag
  * @param {Tag} tag
@@ -13,7 +32,7 @@ export function element(tag, classes, ...children) {
   if (classes) {
     made.className = classes;
   }
-  made.append(...children.flatMap((child) => child || []));
+  made.append(...children.flatMap((child) => typeof child === "string" ? protectAddresses(child) : child ? [child] : []));
   return made;
 }
 

@@ -1,6 +1,7 @@
 // Answers "Where does this key go?", and keeps the answer current as backends fail and recover.
 
 import { HttpError, read, toByteString } from "./api.js";
+import { stateOf } from "./backend_state.js";
 import { element, find, render } from "./dom.js";
 import { nodeName } from "./ring.js";
 import { badge, code, muted, note, stateBadge } from "./widgets.js";
@@ -29,9 +30,10 @@ function place(name, ...details) {
 }
 
 /** @param {KeyPath} path */
-function placesOf({ target, backend, replicas = [], gutter }) {
+function placesOf({ target, pool, backend, replicas = [], gutter }) {
   if (backend) {
-    return [place(backend.label, backend.address !== backend.label && muted(backend.address), stateBadge(backend.state))];
+    return [place(backend.label, backend.address !== backend.label && muted(backend.address),
+      stateBadge(stateOf({ pool, ...backend })))];
   }
   switch (target) {
     case "ring":
@@ -113,8 +115,9 @@ form.addEventListener("submit", (event) => {
 });
 
 document.addEventListener("click", ({ target }) => {
-  if (target instanceof HTMLElement && target.matches("button.key")) {
-    input.value = target.textContent;
+  const button = target instanceof HTMLElement && target.closest("button.key");
+  if (button) {
+    input.value = button.textContent;
     input.focus();
     form.requestSubmit();
   }

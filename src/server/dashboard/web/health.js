@@ -1,13 +1,14 @@
 // Finds the states in which data is being lost, requests are refused, or one more failure would be an outage.
-// Each has an alert rule, and monitoring/README.md lists them all.
+// Each has an alert rule, and monitoring/README.md lists them all. A state whose cause has a banner gets none of its own.
 
+import { FAILED_SHARE_MAX, REFUSALS, currentRefusal, isOut, stateOf } from "./backend_state.js";
 import { bytes, percent, plural, seconds } from "./format.js";
 import { listedBackends, ringStoreOf } from "./ring_store.js";
 import { code } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Rates } from "./rates.js" */
-/** @import { Convergence, RingPeer, Stats } from "./types.js" */
+/** @import { Convergence, Stats } from "./types.js" */
 
 /**
  * @typedef {object} Problem
@@ -28,7 +29,6 @@ const REFILL_CAUSES = {
 
 // The alert rules have the same thresholds.
 const USAGE_MAX = 0.9;
-const FAILED_SHARE_MAX = 0.05;
 const CERTIFICATE_SECONDS_MIN = 14 * 86_400;
 const BACKUP_AGE_SECONDS_MAX = 26 * 3600;
 const CLOCK_OFFSET_SECONDS_MAX = 1;
@@ -44,7 +44,6 @@ const OUTSIDE_TITLES = {
   replaced: "Another host has replaced this node.",
   proposed: "This node is not a member of the ring yet.",
 };
-const REDIS_REFUSALS = ["OOM", "MISCONF", "READONLY", "NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN", "LOADING", "BUSY"];
 const CLIENT_REFUSALS = {
   memory: "The process is at its memory_limit.",
   login: "Clients send a wrong password.",
@@ -72,6 +71,32 @@ export function isNearLimit(used, limit) {
 }
 
 /**
+ * Lists the kinds of request, such as "reads, writes", that have this many spare replicas for some keys. With -1 they fail.
+ * @param {Stats} stats
+ * @param {number} spare
+ */
+function requestsWith({ ring_now: now }, spare) {
+  return Object.entries(now?.spare_replicas ?? {}).filter(([, left]) => left === spare).map(([kind]) => `${kind}s`).join(", ");
+}
+
+/**
+ * Whether the ring has too few replicas for some requests. One banner then stands for all the effects of that.
+ * @param {Stats} stats
+ */
+function isRingOut(stats) {
+  return requestsWith(stats, -1) !== "";
+}
+
+/**
+ * Returns the names and states of the ring's nodes, as far as this node can judge them.
+ * @param {Stats} stats
+ */
+function ringMembers({ convergence: own, ring_peers: peers = [] }) {
+  // A node outside the ring has no connection to the members, which may all be healthy.
+  return !own || OUTSIDE_TITLES[own.state] ? [] : [{ name: "this node", state: own.state }, ...peers].filter(({ state }) => state !== "left");
+}
+
+/**
  * @param {Stats} stats
  * @param {Grows} grows
  * @returns {Finding[]}
@@ -94,21 +119,25 @@ function processFindings({ process, certificates }, grows) {
 }
 
 /**
- * @param {Stats} stats
+ * @param {Stats} now
  * @param {Grows} grows
  * @param {Rates | null} rates
  * @returns {Finding[]}
  */
-function listenerFindings({ listeners }, grows, rates) {
-  return listeners.flatMap((listener) => {
+function listenerFindings(now, grows, rates) {
+  const otherPools = [...now.backends, ...now.durable_stores ?? []].map(({ pool }) => pool).filter((pool) => pool !== now.ring_now?.store_pool);
+  const refusing = listedBackends(now, rates).filter(currentRefusal);
+  return now.listeners.flatMap((listener) => {
     const { name } = listener;
     const of = (/** @type {Stats} */ stats) => stats.listeners.find((each) => each.name === name);
-    const refusals = REDIS_REFUSALS.filter((kind) => grows((stats) => of(stats)?.redis_errors[kind]));
+    const failsWithRing = isRingOut(now) && !otherPools.includes(name);
+    const refusals = Object.keys(REFUSALS).filter((kind) => grows((stats) => of(stats)?.redis_errors[kind]) &&
+      !refusing.some((backend) => backend.last_refusal === kind && backend.pool === name));
     const { requests = 0, serverErrors = 0 } = rates?.listeners.get(listener) ?? {};
     return [
-      requests > 0 && serverErrors > FAILED_SHARE_MAX * requests && problem("bad", `Requests to ${name} fail.`,
+      !failsWithRing && requests > 0 && serverErrors > FAILED_SHARE_MAX * requests && problem("bad", `Requests to ${name} fail.`,
         `${percent(Math.min(serverErrors / requests, 1))} of them get an error from kvferry or a server.`),
-      refusals.length > 0 && problem("bad", `Requests to ${name} are refused with ${refusals.join(", ")}.`,
+      !failsWithRing && refusals.length > 0 && problem("bad", `Requests to ${name} are refused with ${refusals.join(", ")}.`,
         "Check the memory, disks and replication of its servers."),
       grows((stats) => of(stats)?.connections_rejected) && problem("bad", `Listener ${name} rejects connections.`,
         "Look for clients that leak connections, or raise the limit on clients."),
@@ -127,15 +156,17 @@ function listenerFindings({ listeners }, grows, rates) {
 function backendFindings(stats, grows, rates) {
   const { failing_script_backends: scripted = [] } = stats;
   const backends = listedBackends(stats, rates);
-  const failed = backends.filter((backend) => backend.state !== "up" || backend.circuit_open).length;
-  const failing = backends.filter((backend) => {
-    const { requests = 0, failures = 0 } = rates?.backends.get(backend) ?? {};
-    return backend.state === "up" && !backend.circuit_open && failures > FAILED_SHARE_MAX * requests;
-  }).length;
+  const failed = backends.filter(isOut).length;
+  const failing = backends.filter((backend) => stateOf(backend) === "failing").length;
   return [
     failed > 0 && problem("bad", `${failed} of ${plural(backends.length, "backend")} ${failed === 1 ? "is" : "are"} not healthy.`,
       "The table of backends says why. kvferry uses a failed server again once it answers."),
-    failing > 0 && problem("warn", `Requests to ${plural(failing, "healthy backend")} fail.`, "The table below shows how."),
+    failing > 0 && problem("warn", `Requests to ${plural(failing, "backend")} fail.`, "The table of backends shows how."),
+    ...Object.entries(REFUSALS).map(([error, { refused, cause }]) => {
+      const [first, ...others] = backends.filter((backend) => currentRefusal(backend) === error);
+      return first && (others.length === 0 ? problem("bad", `Backend ${first.label} of pool ${first.pool} refuses ${refused} with ${error}.`, cause)
+        : problem("bad", `${others.length + 1} backends refuse ${refused} with ${error}.`, "The table of backends names them."));
+    }),
     scripted.length > 0 && problem("bad", "Backends of Lua scripts are marked bad:", scripted.map(({ label }) => label).join(", ")),
     grows(({ pubsub }) => pubsub.reduce((sum, { gaps }) => sum + gaps, 0)) &&
       problem("warn", "Subscribers may have missed messages.", "A subscription lost its server, or moved to another."),
@@ -192,20 +223,17 @@ function storeFindings({ store, convergence, durable_stores: durable = [] }, gro
 
 /**
  * These findings apply to a ring with or without convergence.
- * @param {Stats} stats
+ * @param {Stats} now
  * @param {Grows} grows
  * @returns {Finding[]}
  */
-function ringFindings({ ring, ring_now: now, seeds, convergence }, grows) {
-  const spare = Object.entries(now?.spare_replicas ?? {});
-  const requestsWith = (/** @type {number} */ count) => spare.filter(([, left]) => left === count).map(([kind]) => `${kind}s`).join(", ");
-  const degraded = Object.entries(now?.missing_replicas ?? {}).filter(([, missing]) => missing > 0).map(([name]) => name).join(", ");
+function ringFindings(now, grows) {
+  const { ring, seeds, convergence } = now;
+  const degraded = Object.entries(now.ring_now?.missing_replicas ?? {}).filter(([, missing]) => missing > 0).map(([name]) => name).join(", ");
   return [
-    requestsWith(-1) !== "" && problem("bad", `The ring cannot serve these requests for some keys: ${requestsWith(-1)}.`,
-      "Too few replicas are available. Bring the failed nodes back."),
-    degraded !== "" && problem("warn", `Replicas are missing in ${degraded}.`,
-      requestsWith(0) !== "" && `One more failure would stop these requests: ${requestsWith(0)}.`),
-    grows((stats) => (stats.ring?.reads_not_agreed ?? 0) + (stats.ring?.writes_not_agreed ?? 0) +
+    !isRingOut(now) && degraded !== "" && problem("warn", `Replicas are missing in ${degraded}.`,
+      requestsWith(now, 0) !== "" && `One more failure would stop these requests: ${requestsWith(now, 0)}.`),
+    !isRingOut(now) && grows((stats) => (stats.ring?.reads_not_agreed ?? 0) + (stats.ring?.writes_not_agreed ?? 0) +
       (stats.convergence?.reads_without_quorum ?? 0) + (stats.convergence?.writes_without_quorum ?? 0)) &&
       problem("bad", "Requests find no quorum.", "A majority of replicas is unreachable or disagrees."),
     ring && !convergence && ring.missed_writes > 0 && problem("warn", `Replicas have missed ${plural(ring.missed_writes, "write")}.`,
@@ -217,36 +245,52 @@ function ringFindings({ ring, ring_now: now, seeds, convergence }, grows) {
 }
 
 /**
- * @param {Convergence} own
- * @param {RingPeer[]} peers
+ * Names the failed nodes and the requests that fail in one finding.
+ * @param {Stats} stats
  * @returns {Finding[]}
  */
-function memberFindings(own, peers) {
+function outageFindings(stats) {
+  const members = ringMembers(stats);
+  const failed = members.filter(({ state }) => FAILED_RING_STATES.includes(state));
+  const unserved = requestsWith(stats, -1);
+  // The node's own diagnosis is the most exact advice. A node outside the ring shows it in another finding.
+  const obstacle = members.length > 0 ? stats.convergence?.blocked_by ?? "" : "";
+  const diagnosis = obstacle && `${obstacle[0].toUpperCase()}${obstacle.slice(1)}.`;
+  if (failed.length === 0) {
+    return [unserved !== "" && problem("bad", `The ring cannot serve these requests for some keys: ${unserved}.`,
+      diagnosis || "Too few replicas are available. Bring the failed nodes back.")];
+  }
+  const title = `${failed.length} of ${plural(members.length, "ring node")} cannot serve: ${failed.map(({ name }) => name).join(", ")}.`;
+  const remedy = failed.every(({ state }) => DOWN_RING_STATES.includes(state))
+    ? "Start the node or its store again; it then catches up by itself."
+    : "A node or a store of another ring is in a member's place, so a restart alone does not help.";
+  return [unserved === "" ? problem("bad", title, remedy)
+    : problem("bad", title, `These requests fail for some or all keys: ${unserved}. `, diagnosis || remedy)];
+}
+
+/**
+ * @param {Convergence} own
+ * @param {boolean} hasOutage The finding of the outage has the node's obstacle.
+ * @returns {Finding[]}
+ */
+function memberFindings(own, hasOutage) {
   const outside = OUTSIDE_TITLES[own.state];
-  // A node outside the ring has no connection to the members, which may all be healthy.
-  const states = outside ? [] : [own, ...peers].map(({ state }) => state).filter((state) => state !== "left");
-  const failed = states.filter((state) => FAILED_RING_STATES.includes(state));
-  const failedNames = [{ name: "this node", state: own.state }, ...peers].filter(({ state }) => FAILED_RING_STATES.includes(state))
-    .map(({ name }) => name).join(", ");
   // A host that calls this node and is also called by it can cause the same notice twice.
   const notices = [...new Set(own.notices.split("\n"))].filter((notice) => notice !== "" && notice !== own.blocked_by);
   return [
-    failed.length > 0 && problem("bad", `${failed.length} of ${plural(states.length, "ring node")} cannot serve: ${failedNames}.`,
-      failed.every((state) => DOWN_RING_STATES.includes(state))
-        ? "Start the node or its store again; it then catches up by itself."
-        : "A node or a store of another ring is in a member's place, so a restart alone does not help."),
     outside ? problem(own.state === "proposed" ? "warn" : "bad", outside, own.blocked_by)
-      : own.blocked_by !== "" && problem("warn", "This ring node is blocked:", own.blocked_by),
+      : !hasOutage && own.blocked_by !== "" && problem("warn", "This ring node is blocked:", own.blocked_by),
     ...notices.map((notice) => problem("warn", "A ring host needs attention:", notice)),
   ];
 }
 
 /**
- * @param {Stats} stats
+ * @param {Stats} now
  * @param {Grows} grows
  * @returns {Finding[]}
  */
-function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows) {
+function convergenceFindings(now, grows) {
+  const { convergence: own, ring_peers: peers = [] } = now;
   if (!own) {
     return [];
   }
@@ -254,11 +298,12 @@ function convergenceFindings({ convergence: own, ring_peers: peers = [] }, grows
   const hasFailed = (/** @type {string} */ state) => FAILED_RING_STATES.includes(state);
   const isAnyFailed = [own, ...peers].some(({ state }) => hasFailed(state));
   return [
-    ...memberFindings(own, peers),
+    ...memberFindings(own, isRingOut(now)),
     (own.backup_age_seconds ?? 0) > BACKUP_AGE_SECONDS_MAX &&
       problem("warn", `The last backup through this node is ${seconds(own.backup_age_seconds)} old.`, "Check the job that takes the backups."),
-    own.ranges.without_leader > 0 && problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
-      "An election needs a majority of the replicas. Bring the failed nodes back."),
+    !isRingOut(now) && own.ranges.without_leader > 0 &&
+      problem("bad", `There is no leader for ${plural(own.ranges.without_leader, "range")} of this node.`,
+        "An election needs a majority of the replicas. Bring the failed nodes back."),
     ...own.transfers.split("\n").map((line) => line !== "" && problem("warn", "A replica is copying a large key:", `${line}.`)),
     own.transfers === "" && (own.ranges.copying_replicas > 0 || own.ranges.behind_entries_max > BEHIND_ENTRIES_MAX && !isAnyFailed) &&
       problem("warn", "A follower is far behind its leader.", "If it does not catch up, check its store and its network."),
@@ -312,7 +357,7 @@ function ringStoreFindings(stats) {
 export function findProblems(before, now, rates) {
   /** @type {Grows} */
   const grows = (read) => before !== null && (read(now) ?? 0) > (read(before) ?? 0);
-  const problems = [processFindings, backendFindings, topologyFindings, storeFindings, ringStoreFindings, convergenceFindings,
-    ringFindings, listenerFindings].flatMap((find) => find(now, grows, rates)).flatMap((finding) => finding || []);
+  const problems = [processFindings, backendFindings, topologyFindings, storeFindings, ringStoreFindings, outageFindings,
+    convergenceFindings, ringFindings, listenerFindings].flatMap((find) => find(now, grows, rates)).flatMap((finding) => finding || []);
   return [...problems.filter(({ tone }) => tone === "bad"), ...problems.filter(({ tone }) => tone === "warn")];
 }

@@ -1,8 +1,10 @@
 // Shows the backends of each pool with their health.
 
+import { REFUSALS, currentRefusal, stateOf } from "./backend_state.js";
 import { element, render } from "./dom.js";
 import { count, instant, microseconds, percent, plural, seconds } from "./format.js";
 import { SLOT_COUNT } from "./health.js";
+import { HISTORY_MS } from "./history.js";
 import { hitRateOf } from "./rates.js";
 import { listedBackends } from "./ring_store.js";
 import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets.js";
@@ -14,17 +16,32 @@ import { code, failures, groupedTable, muted, note, stateBadge } from "./widgets
 const POOL_ROWS_MAX = 200;
 
 /** @param {Backend} backend */
-function isHealthy(backend) {
-  return backend.state === "up" && !backend.circuit_open;
+function hasFault(backend) {
+  return !["up", "unchecked"].includes(stateOf(backend));
+}
+
+/**
+ * Names a backend's latest refusal for as long as the charts show its errors.
+ * @param {Backend} backend
+ */
+function refusalText(backend) {
+  const { last_refusal: error, last_refusal_age_seconds: age = 0 } = backend;
+  if (error === undefined || age * 1000 > HISTORY_MS) {
+    return false;
+  }
+  const text = `It last refused a request with ${error} ${seconds(age)} ago.`;
+  return currentRefusal(backend) ? `${REFUSALS[error].cause} ${text}` : muted(text);
 }
 
 /**
  * Says why a backend is not healthy, and since when.
  * @param {Backend} backend
  */
-function outageText({ down_reason: reason, down_since: since, circuit_open: isOpen }) {
+function outageText(backend) {
+  const { down_reason: reason, down_since: since, circuit_open: isOpen, withheld } = backend;
   if (since === undefined) {
-    return isOpen && "The circuit breaker is open, because too many requests timed out or got an invalid reply.";
+    return isOpen && "The circuit breaker is open, because too many requests timed out or got an invalid reply." ||
+      withheld && "It has missed deletes, and serves again after their replay." || refusalText(backend);
   }
   // The browser's clock may be behind the server's.
   const age = Math.max(0, Math.floor(Date.now() / 1000 - since));
@@ -51,7 +68,7 @@ function backendColumns(rates, hasRoles) {
   const ratesOf = (/** @type {Backend} */ backend) => rates?.backends.get(backend);
   return [
     { title: "Backend", classes: "text", cell: (row) => row.label },
-    { title: "State", cell: (row) => stateBadge(row.state === "up" && row.circuit_open ? "circuit_open" : row.state) },
+    { title: "State", cell: (row) => stateBadge(stateOf(row)) },
     ...hasRoles ? [{ title: "Role", classes: "detail", cell: roleText }] : [],
     { title: "Address", classes: "detail", cell: (row) => muted(row.address) },
     { title: "Requests/s", classes: "number", cell: (row) => count(ratesOf(row)?.requests) },
@@ -71,15 +88,16 @@ function backendColumns(rates, hasRoles) {
 function poolGroups(backends, digests) {
   /** @type {Map<string, Backend[]>} */
   const pools = new Map();
-  for (const backend of [...backends.filter((each) => !isHealthy(each)), ...backends.filter(isHealthy)]) {
+  for (const backend of [...backends.filter(hasFault), ...backends.filter((each) => !hasFault(each))]) {
     const members = pools.get(backend.pool) ?? [];
     members.push(backend);
     pools.set(backend.pool, members);
   }
   return Array.from(pools, ([name, members]) => {
-    const healthy = members.filter(isHealthy).length;
+    const [healthy, unchecked] = ["up", "unchecked"].map((state) => members.filter((each) => stateOf(each) === state).length);
+    const counts = [unchecked < members.length && `${healthy} of ${members.length} healthy`, unchecked > 0 && `${unchecked} unchecked`];
     return {
-      heading: [name, element("span", healthy < members.length ? "bad" : "muted", `${healthy} of ${members.length} healthy`),
+      heading: [name, element("span", members.some(hasFault) ? "bad" : "muted", counts.filter(Boolean).join(", ")),
         digests.has(name) && element("span", "muted detail", `placement ${digests.get(name)}`),
         members.length > POOL_ROWS_MAX && muted(`The first ${POOL_ROWS_MAX} are shown; stats.json has all.`)],
       rows: members.slice(0, POOL_ROWS_MAX),
@@ -108,6 +126,8 @@ export function showPools(stats, rates) {
   const unlisted = placements.filter(({ pool }) => !listed.has(pool)).slice(0, POOL_ROWS_MAX);
   render("#pools",
     backends.length > 0 && groupedTable(backendColumns(rates, hasRoles), poolGroups(backends, digests), outageText),
+    backends.some((backend) => stateOf(backend) === "unchecked") && note("An unchecked backend may have failed unnoticed, because it gets no " +
+      "health checks and has had no recent request. To check it, set ", code("check_interval: 1s"), " in its pool."),
     ...unlisted.map(({ pool, digest }) => note(element("b", "", `${pool}: `), `placement ${digest}`)),
     ...topologies.map(topologyNote),
     scripted && note("The memcached backends of Lua scripts count towards the hit rate, but are not listed here. The command ",

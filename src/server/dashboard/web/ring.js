@@ -70,7 +70,7 @@ function usageColumn(title, kind, help) {
 /** @type {Record<string, Column<Row>>} */
 const COLUMNS = {
   node: { title: "Node", cell: ({ node, member }) => [member?.name ?? node?.address, node?.self && element("span", "muted detail", " (this node)")] },
-  state: { title: "State", cell: (row) => stateBadge(row.state) },
+  state: { title: "State", cell: ({ state, member }) => stateBadge(state === "serving" && member?.refuses_writes ? "refuses_writes" : state) },
   address: { title: "Address", classes: "detail", cell: ({ node, member }) => muted(node?.address ?? (member?.address || NO_VALUE)) },
   place: { title: "Datacenter / rack", classes: "detail", cell: (row) => muted(row.place) },
   share: { title: "Keys owned", classes: "number detail", cell: ({ node }) => node ? percent(node.share_ppm / WHOLE_PPM) : NO_VALUE,
@@ -129,7 +129,7 @@ function ringReadout({ ranges }) {
   const total = (/** @type {"requests_per_second" | "clients"} */ name) => count(loads.reduce((sum, load) => sum + load[name], 0));
   const leaders = [...new Set(ranges.map(({ leader }) => leader).filter(Boolean))];
   const figures = [[total("requests_per_second"), "requests per second, on all nodes"], [total("clients"), "clients"],
-    leaders.length > 1 ? [plural(leaders.length, "node"), "lead the ranges"] : [leaders[0] ?? NO_VALUE, "leader"]];
+    leaders.length > 1 ? [plural(leaders.length, "node"), "lead the ranges"] : [leaders[0] ?? "no", "leader"]];
   return element("div", "readout", ...figures.map(([value, label]) => element("div", "", element("b", "", value), element("small", "", label))));
 }
 

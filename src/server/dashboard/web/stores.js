@@ -5,6 +5,7 @@ import { NO_VALUE, bytes, count } from "./format.js";
 import { ringStoreOf } from "./ring_store.js";
 import { badge, failures, muted, share, table } from "./widgets.js";
 
+/** @import { Rates } from "./rates.js" */
 /** @import { Counts, DurableStore, RingStore, Stats } from "./types.js" */
 
 /**
@@ -21,11 +22,13 @@ import { badge, failures, muted, share, table } from "./widgets.js";
 
 /**
  * @param {Counts} store
+ * @param {Rates | null} rates
  * @returns {Row}
  */
-function embeddedRow(store) {
+function embeddedRow(store, rates) {
+  const state = rates?.perSecond((stats) => stats.store.store_no_memory) ? badge("bad", "refuses writes") : badge("good", "serving");
   return {
-    name: "Embedded store", kind: "cache in memory", state: badge("good", "serving"), items: store.curr_items,
+    name: "Embedded store", kind: "cache in memory", state, items: store.curr_items,
     usedBytes: store.bytes, limitBytes: store.limit_maxbytes, evictions: count(store.evictions),
   };
 }
@@ -83,14 +86,17 @@ function usageCell({ usedBytes, limitBytes }) {
   return limitBytes > 0 ? share(Math.round(1000 * usedBytes / limitBytes) / 1000) : NO_VALUE;
 }
 
-/** @param {Stats} stats */
-export function showStores(stats) {
+/**
+ * @param {Stats} stats
+ * @param {Rates | null} rates
+ */
+export function showStores(stats, rates) {
   const { store, durable_stores: durable = [], ring_store: ring } = stats;
   const ofRing = ringStoreOf(stats);
   const rows = [
     ...ring ? [ringRow(ring, stats)] : [],
     ...durable.filter((each) => each !== ofRing.durable).map(durableRow),
-    ..."curr_items" in store && !ofRing.isEmbedded ? [embeddedRow(store)] : [],
+    ..."curr_items" in store && !ofRing.isEmbedded ? [embeddedRow(store, rates)] : [],
     ..."extstore_failing" in store ? [flashRow(store)] : [],
   ];
   render("#stores", rows.length > 0 && table([

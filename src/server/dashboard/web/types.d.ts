@@ -25,6 +25,13 @@ export interface Backend {
   /** Only a backend that is not up has these two: its latest failure, and the Unix time at which it went down. */
   down_reason?: string;
   down_since?: number;
+  /** Whether the backend gets regular health checks. */
+  checked: boolean;
+  /** Only a backend that has refused a request has these two. The first is a key of REFUSALS. */
+  last_refusal?: string;
+  last_refusal_age_seconds?: number;
+  /** Whether missed deletes keep the backend from serving. */
+  withheld?: boolean;
   /** Only backends of a pool with a topology source have these three. */
   role?: string;
   shard?: string;
@@ -182,6 +189,7 @@ export interface Member {
   synced_age_seconds: number | null;
   records: number;
   hint_bytes: number;
+  refuses_writes?: boolean;
 }
 
 export interface RingRange {
@@ -238,7 +246,7 @@ export interface KeyList<Key> {
 }
 
 /** /hotkeys */
-export type HotKeys = KeyList<SampledKey & { requests_per_second: number; share: number }>;
+export type HotKeys = KeyList<SampledKey & { requests_per_second: number; share: number; samples: number }>;
 
 /** /bigkeys */
 export type BigKeys = KeyList<SampledKey & { bytes: number; command: string; seen_at: number }>;

@@ -20,6 +20,7 @@ import { count, percent } from "./format.js";
 const STATE_TONES = {
   up: "good", serving: "good", down: "bad", ejected: "bad", store_down: "bad", left: "muted", unknown: "muted",
   foreign: "bad", stranger: "bad", replaced: "bad", mismatched: "bad",
+  unchecked: "muted", refuses_writes: "bad", refuses_requests: "bad",
 };
 
 /**
