@@ -2,10 +2,18 @@
 
 import time
 
+import pytest
+
+from support.admin_port import AdministeredRing
+from support.kvferry import run
 from support.moving_ring import PATIENCE_SECONDS, MovingRing
 from support.process import wait_for
+from support.releases import OLD_BINARY, needs_release
+from support.ring import engine_in_turn
 
 WATCH_SECONDS = 4  # This is longer than a node waits for a member that seems dead.
+SHAPES = {"one node": {"dc/a": 1}, "two nodes": {"dc/a": 1, "dc/b": 1}, "two ranges": {"dc/a": 2, "dc/b": 2, "dc/c": 1},
+          "two sites": {"dc/a": 1, "dc/b": 1, "dc/c": 1, "far/a": 1}}
 
 
 def keeps_answering(expected: dict):
@@ -105,3 +113,33 @@ def test_a_stopped_ring_starts_in_order_although_the_caches_have_its_old_address
             started.wait_readiness()
     ring.wait_whole()
     assert increment(ring.nodes[2]) == 2
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_healthy_ring_of_any_shape_passes_both_checks_after_a_restart(tmp_path, shape):
+    def wait_passing(node):
+        ring.wait(lambda: node.admin.request("readyz")[0] == 200, "the node is ready")
+        done = run("ring", "status", "--wait", PATIENCE_SECONDS, "127.0.0.1:%d" % node.console_port, seconds=2 * PATIENCE_SECONDS)
+        assert done.returncode == 0, done.stdout
+
+    with AdministeredRing(tmp_path, engine_in_turn(0), SHAPES[shape], kind="durable-redis", ordering_datacenter="dc") as ring:
+        wait_passing(ring.nodes[0])
+        ring.terminate(ring.nodes[-1])
+        ring.start(ring.nodes[-1])
+        for node in reversed(ring.nodes):
+            wait_passing(node)
+
+
+@needs_release("0.8.0")
+def test_the_first_upgraded_node_waits_until_the_earlier_release_reaches_it(tmp_path, cleanup):
+    ring = MovingRing(tmp_path, cleanup)
+    first, second, old = ring.start(OLD_BINARY)
+    old.stop()
+    new = ring.create(2)
+    for node in (second, new):
+        node.learn(*ring.nodes)
+    new.start()
+    wait_status(new, "dc1/r0/0 does not reach dc1/r2/0")
+    keeps_answering({new: "joining"})
+    first.learn(new)
+    ring.wait_whole()
