@@ -346,10 +346,16 @@ void Follower::on_stored(StoreOperation& work) {
     context_.journal.mark_copying(CopyCause::KeysAhead);
     stage_ = Stage::Replaying;
   } else if (work.outcome != StoreOperation::Outcome::Damaged &&
-             (arrived_.empty() || !is_in_step())) {
+             (arrived_.empty() || arrived_.front().time > work.awaited_time)) {
     apply_at_ = context_.now + context_.tuning.repeat_interval;
   }
-  put_off_ = is_in_step() ? 0 : work.entries.size();
+  put_off(work);
+}
+
+void Follower::put_off(StoreOperation& work) {
+  const bool is_merely_rejected = is_in_step() && work.outcome == StoreOperation::Outcome::Rejected;
+  put_off_ = is_merely_rejected ? 0 : work.entries.size();
+  awaited_time_ = work.awaited_time;
   std::ranges::move(arrived_, std::back_inserter(work.entries));
   arrived_.swap(work.entries);
 }
@@ -461,6 +467,29 @@ bool Follower::must_stay_current() const {
          context_.outbox.pauses_for_fetches(context_.group.members[leader_].id);
 }
 
+void Follower::begin_applying() {
+  Journal& journal = context_.journal;
+  KVF_CHECK(put_off_ <= arrived_.size());
+  const auto put_off_end = arrived_.begin() + static_cast<std::ptrdiff_t>(put_off_);
+  const auto end = std::exchange(put_off_, 0) == 0
+                       ? arrived_.end()
+                       : std::find_if(put_off_end, arrived_.end(), [this](const Entry& entry) {
+                           return entry.time > awaited_time_;
+                         });
+  std::move(arrived_.begin(), end, std::back_inserter(journal.work().entries));
+  arrived_.erase(arrived_.begin(), end);
+  journal.work().leader = context_.group.members[leader_].id;
+  journal.work().commits =
+      commits_by_storing() ? TermName{context_.ballot, context_.hard_state().term} : TermName{};
+  journal.work().commits_until = commit_limit();
+  journal.work().must_stay_current = must_stay_current();
+  journal.work().ends_copy = stage_ == Stage::Replaying && received_.sequence >= due_;
+  KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
+            !context_.tuning.has(Safeguard::CommitAfterSync));
+  due_at_begin_ = due_;
+  journal.begin(context_.now);
+}
+
 void Follower::step() {
   Journal& journal = context_.journal;
   if (heartbeat_) {
@@ -478,19 +507,7 @@ void Follower::step() {
   // Changes to the hard state, such as a vote, are saved in an operation of their own first,
   // because the store may postpone an operation that has entries.
   if (has_due_entries && journal.is_saved() && journal.is_ready(context_.now, context_.tuning)) {
-    const std::size_t count = put_off_ == 0 ? arrived_.size() : std::exchange(put_off_, 0);
-    const auto end = arrived_.begin() + static_cast<std::ptrdiff_t>(count);
-    std::move(arrived_.begin(), end, std::back_inserter(journal.work().entries));
-    arrived_.erase(arrived_.begin(), end);
-    journal.work().leader = context_.group.members[leader_].id;
-    journal.work().commits =
-        commits_by_storing() ? TermName{context_.ballot, context_.hard_state().term} : TermName{};
-    journal.work().commits_until = commit_limit();
-    journal.work().must_stay_current = must_stay_current();
-    KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
-              !context_.tuning.has(Safeguard::CommitAfterSync));
-    due_at_begin_ = due_;
-    journal.begin(context_.now);
+    begin_applying();
   }
   if (stage_ != Stage::Joining) {
     journal.tail().release(stable_, context_.given_up_before());

@@ -99,6 +99,8 @@ class Follower {
   void join(const Heartbeat& heartbeat);
   void begin_copy(const Heartbeat& heartbeat, CopyCause cause);
   void step_copy(const Heartbeat& heartbeat);
+  void put_off(StoreOperation& work);
+  void begin_applying();
   void hold_own_answers(const StoreOperation& work);
   void answer_own_clients();
   void send_receipts(const StoreOperation& work);
@@ -132,10 +134,11 @@ class Follower {
   std::vector<HeldAnswer> held_answers_;  // Sorted by sequence number.
 
   std::vector<Entry> arrived_;
-  /// The number of entries that the store failed to apply in its last operation during a
-  /// resynchronization, or 0. The retry contains only these entries, because each added entry could
-  /// need further keys to be fetched from the leader, and so delay the retry again.
+  /// The number of entries in the retry of a postponed store operation, or 0. The retry gains only
+  /// the entries up to `awaited_time_`, which the fetched keys already reflect. Any later entry
+  /// could need another fetch from the leader, and so delay the retry again.
   std::size_t put_off_ = 0;
+  std::uint64_t awaited_time_ = 0;
   Position received_;
   std::uint64_t time_ = 0;  // The Entry::time of the last applied entry.
   base::SteadyTime apply_at_{};

@@ -47,7 +47,7 @@ void Journal::begin(base::SteadyTime now) {
       std::ranges::any_of(work_.jobs, [](const Job& job) { return !job.submission.is_read; });
   is_commit_unsaved_ = is_commit_unsaved_ && !work_.saves_hard_state;
   work_.outcome = StoreOperation::Outcome::Done;
-  work_.ahead_time = 0;
+  work_.ahead_time = work_.awaited_time = 0;
   work_.discarded = 0;
   work_.is_in_tail = false;
   storage_.begin(work_);

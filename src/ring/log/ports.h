@@ -108,6 +108,9 @@ struct StoreOperation {
   /// `entries`. With this flag, the store must then ask for a retry (Outcome::Later) instead of
   /// reporting Outcome::Ahead.
   bool must_stay_current = false;
+  /// On a follower that has copied the leader's keys, and receives the entries without delay. The
+  /// store should then try to end the operation at an exact log position, as for a current replica.
+  bool ends_copy = false;
   /// The jobs' entries were added to the in-memory log early, while the store's fsync was still
   /// running.
   bool is_in_tail = false;
@@ -116,6 +119,8 @@ struct StoreOperation {
   /// The timestamp (Entry::time) of the latest entry whose changes are contained in any key that
   /// this operation fetched from the leader.
   std::uint64_t ahead_time = 0;
+  /// With Outcome::Later, the retry should also have the following entries up to this timestamp.
+  std::uint64_t awaited_time = 0;
   /// The last entry whose change to a key the store has skipped, because a later write that did not
   /// go through the log had already replaced the key. It is 0 if the store has skipped none.
   Sequence discarded = 0;

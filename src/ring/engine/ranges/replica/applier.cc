@@ -121,6 +121,20 @@ std::vector<std::string> Applier::find_doubtful_keys() {
   return doubtful;
 }
 
+ApplyFacts Applier::facts_for(const ReplayPlan& plan) const {
+  // Two inspections may follow a fetch, and each can wait in the store behind a write.
+  const base::SteadyTime now = node_.environment.now();
+  const base::Millis recent =
+      node_.settings.log.election_timeout + (2 * node_.timeouts.save_time(now));
+  return {.lacks_keys = !plan.missing.empty(),
+          .has_value_ahead = work().ahead_time > work().entries.back().time,
+          .is_current = is_current(),
+          .must_stay_current = work().must_stay_current,
+          .ends_copy = work().ends_copy,
+          .fetches = fetch_.count(),
+          .is_fetch_recent = now - fetch_.last_reply_at() < recent};
+}
+
 void Applier::on_inspected(const Inspection& found) {
   const auto* const stage = std::get_if<Inspecting>(&stage_);
   KVF_CHECK(stage != nullptr);
@@ -147,22 +161,17 @@ void Applier::on_inspected(const Inspection& found) {
   ReplayPlan plan = plan_replay(work().entries, facts, rules(), node_.settings);
   std::ranges::copy_if(damaged_, std::inserter(plan.missing, plan.missing.end()),
                        [this](const std::string& key) { return !fetch_.values().contains(key); });
-  const log::Entry& last = work().entries.back();
-  const ApplyStep step =
-      plan_apply({.lacks_keys = !plan.missing.empty(),
-                  .has_value_ahead = work().ahead_time > last.time,
-                  .is_current = is_current(),
-                  .must_stay_current = work().must_stay_current,
-                  .fetches = fetch_.count(),
-                  .is_fetch_recent = node_.environment.now() - fetch_.last_reply_at() <
-                                     node_.settings.log.election_timeout});
+  const ApplyFacts apply_facts = facts_for(plan);
+  const ApplyStep step = plan_apply(apply_facts);
   if (step.action == ApplyStep::Action::Fetch) {
     fetch_.start(plan, {.owner = share(),
                         .leader = work().leader,
                         .term = {ballot_, work().hard_state.term},
-                        .covers = last.position.sequence});
+                        .covers = work().entries.back().position.sequence});
   }
   if (step.action != ApplyStep::Action::Apply) {
+    const bool awaits = step.outcome == Outcome::Later && apply_facts.seeks_position();
+    work().awaited_time = awaits ? work().ahead_time : 0;
     finish(step.outcome);
     return;
   }

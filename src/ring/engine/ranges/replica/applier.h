@@ -106,6 +106,7 @@ class Applier {
   bool has_replaced_keys() const;
   ReplayRules rules() const;
   std::vector<std::string> find_doubtful_keys();
+  ApplyFacts facts_for(const ReplayPlan& plan) const;
   void on_inspected(const Inspection& found);
   void install(PlannedEffects effects);
   void apply_effects(PlannedEffects effects);

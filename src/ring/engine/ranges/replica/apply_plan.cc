@@ -21,6 +21,11 @@ ApplyStep plan_apply(const ApplyFacts& facts) noexcept {
     const bool waits = must_wait || facts.is_fetch_recent;
     return {ApplyStep::Action::AwaitEntries, waits ? Later : Ahead};
   }
+  // If a busy key needs a fetch for each group of entries, as a large value with a short lifetime
+  // may, a copy ends only if one such group includes all entries that the fetched value reflects.
+  if (facts.has_value_ahead && facts.seeks_position() && facts.is_fetch_recent) {
+    return {ApplyStep::Action::AwaitEntries, Later};
+  }
   return {};
 }
 

@@ -27,10 +27,18 @@ struct ApplyFacts {
   /// The leader needs this follower for its majority, so the follower must keep its data at an
   /// exact log position, and must not start a resynchronization from the leader.
   bool must_stay_current = false;
+  /// The follower has copied the leader's keys, and is current once it reaches an exact position.
+  bool ends_copy = false;
   /// How many times the follower has fetched keys from the leader for the log entries that it is
   /// trying to apply.
   unsigned fetches = 0;
-  bool is_fetch_recent = false;  // The last fetch has ended less than an election timeout ago.
+  /// The entries that the last fetched values reflect may still be on their way to the store.
+  bool is_fetch_recent = false;
+
+  /// Whether the follower wants the entries that its fetched values reflect, before it applies any.
+  bool seeks_position() const noexcept {
+    return is_current || (ends_copy && fetches <= kFetchesWhileCurrentMax);
+  }
 };
 
 struct ApplyStep {

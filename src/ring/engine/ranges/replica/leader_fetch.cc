@@ -21,6 +21,15 @@ void LeaderFetch::start(const ReplayPlan& plan, const Source& source) {
                               .linked = plan.linked,
                               .unfetched_linked = unfetched_linked,
                               .has_failed_fetch = has_failed_});
+  // The new values may reflect later writes to the keys that were fetched before. Busy keys would
+  // outdate each other in turn, so the leader reads them again in the same wave.
+  if (!running_->is_joint && running_->keys.size() + values_.size() <= kWaveKeysMax) {
+    for (const auto& [key, fetched] : values_) {
+      if (fetched.item.value.encoding != kStagedEncoding) {
+        running_->keys.insert(key);
+      }
+    }
+  }
   fetch_batch(source);
 }
 

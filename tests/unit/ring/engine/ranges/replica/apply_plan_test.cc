@@ -50,6 +50,15 @@ TEST(ApplyPlan, ACopyingFollowerFetchesWithoutALimitAndInstallsLaterValues) {
   EXPECT_EQ(plan_apply({.has_value_ahead = true}).action, Action::Apply);
 }
 
+TEST(ApplyPlan, AFollowerAtTheEndOfItsCopyTriesBrieflyToReachAnExactPosition) {
+  ApplyFacts facts{.has_value_ahead = true, .ends_copy = true, .is_fetch_recent = true};
+  EXPECT_EQ(plan_apply(facts), (ApplyStep{Action::AwaitEntries, Outcome::Later}));
+  facts.fetches = kTooMany;
+  EXPECT_EQ(plan_apply(facts).action, Action::Apply);
+  EXPECT_FALSE(facts.seeks_position());
+  EXPECT_EQ(plan_apply({.has_value_ahead = true, .ends_copy = true}).action, Action::Apply);
+}
+
 /// Returns the choice of a follower that lacks `key` for a command on the keys `linked`.
 FetchChooser::Choice miss(FetchChooser& chooser, const std::string& key, const Keys& linked,
                           bool has_failed_fetch = false) {
