@@ -328,13 +328,24 @@ struct Submit {
   }
 };
 
+/// The KeyState::metadata of the key at `index` in a reply.
+struct IndexedMetadata {
+  std::uint32_t index = 0;
+  KeyMetadata metadata{};
+
+  static auto fields(auto& self) { return std::tie(self.index, self.metadata); }
+};
+/// Lists the keys of a reply that have metadata. It is sent only if the request has asked for it.
+using MetadataList = std::optional<std::vector<IndexedMetadata>>;
+
 struct PrepareReply {
   Vote vote{};
   /// The state of each key. KeyState::digest is filled in for keys without a version, and for all
   /// keys with Prepare::wants_digests.
   std::vector<KeyState> keys{};
+  MetadataList metadata{};
 
-  static auto fields(auto& self) { return std::tie(self.vote, self.keys); }
+  static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.metadata); }
 };
 
 struct Prepare {
@@ -344,8 +355,13 @@ struct Prepare {
   Stamp ballot{};
   std::vector<std::string> keys{};
   bool wants_digests = false;
+  /// Asks for PrepareReply::metadata. It needs `wants_digests` and peer protocol 8.
+  bool wants_metadata = false;
 
-  static auto fields(auto& self) { return std::tie(self.ballot, self.keys, self.wants_digests); }
+  static auto fields(auto& self) {
+    return std::tuple_cat(std::tie(self.ballot, self.keys),
+                          std::tuple(FlagPair{self.wants_digests, self.wants_metadata}));
+  }
 };
 
 struct AcceptReply {
@@ -567,8 +583,9 @@ struct List {
 
 struct InspectReply {
   std::vector<KeyState> keys{};
+  MetadataList metadata{};
 
-  static auto fields(auto& self) { return std::tie(self.keys); }
+  static auto fields(auto& self) { return std::tie(self.keys, self.metadata); }
 };
 
 /// Asks a replica for the version and a hash of the content of some keys. A scrub uses it to find
@@ -578,8 +595,10 @@ struct Inspect {
   static constexpr MessageType kType = MessageType::Inspect;
 
   std::vector<std::string> keys{};
+  std::optional<bool>
+      wants_metadata{};  // Asks for InspectReply::metadata. It needs peer protocol 8.
 
-  static auto fields(auto& self) { return std::tie(self.keys); }
+  static auto fields(auto& self) { return std::tie(self.keys, self.wants_metadata); }
 };
 
 struct FlushHealth {

@@ -15,7 +15,7 @@ constexpr NodeId kItemLimitId = 3;
 constexpr NodeId kV4OfferId = 4;
 constexpr NodeId kFlushOfferId = 5;
 // An element with this id shows that the sender supports peer protocol 6. Its Stamp::time carries
-// NodeStatus::store_format.
+// NodeStatus::store_format, and its Stamp::origin carries NodeStatus::protocol.
 constexpr NodeId kFlushStampsOfferId = 6;
 // A status has one element with this id for each flushed database. Stamp::origin is the database's
 // number, and Stamp::time is the time of its last FLUSHDB.
@@ -86,7 +86,7 @@ Status to_wire(NodeStatus status) {
   }
   if (status.flushes) {
     wire.incarnations.push_back(
-        {.node = kFlushStampsOfferId, .stamp = {.time = status.store_format}});
+        {.node = kFlushStampsOfferId, .stamp = {status.store_format, status.protocol}});
     for (const auto& [database, time] : *status.flushes) {
       wire.incarnations.push_back({.node = kFlushStampId, .stamp = {time, database}});
     }
@@ -130,6 +130,9 @@ NodeStatus from_wire(Status wire) {
                     .load = wire.load};
   status.offers_v4 = take_number(status.incarnations, kV4OfferId).has_value();
   status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
+  const auto offer =
+      std::ranges::find(status.incarnations, kFlushStampsOfferId, &Incarnation::node);
+  status.protocol = offer == status.incarnations.end() ? 0 : offer->stamp.origin;
   if (const auto format = take_number(status.incarnations, kFlushStampsOfferId)) {
     status.store_format = *format;
     status.flushes = take_flush_stamps(status.incarnations);

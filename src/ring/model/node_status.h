@@ -79,6 +79,8 @@ struct NodeStatus {
   /// The hash of the serialization format of the sender's store (format_number()). It is 0 if the
   /// sender does not speak peer protocol 7.
   std::uint64_t store_format = 0;
+  /// The sender's version of the peer protocol if that is 8 or later, and otherwise 0.
+  std::uint32_t protocol = 0;
   /// The last FLUSHDB that the sender has applied to each database. It is unset if the sender does
   /// not speak peer protocol 6.
   std::optional<std::vector<FlushStamp>> flushes{};

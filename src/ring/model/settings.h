@@ -184,7 +184,13 @@ inline constexpr std::uint32_t kReceiptProtocol = 6;
 /// Peer protocol 7 extends the transfer of a large value in pieces: the source reports the value's
 /// size and the progress, and the receiver can free the source's snapshot of the value.
 inline constexpr std::uint32_t kTransferProtocol = 7;
-inline constexpr std::uint32_t kLatestProtocol = kTransferProtocol;
+/// From peer protocol 8 on, a scrub also compares expiry times and each key's KeyMetadata.
+inline constexpr std::uint32_t kMetadataProtocol = 8;
+/// From peer protocol 8 on, a node runs FUNCTION commands for a peer whose store is down.
+inline constexpr std::uint32_t kDelegationProtocol = 8;
+/// From peer protocol 8 on, a node reports which of its clients' requests need a single range.
+inline constexpr std::uint32_t kSplitSurveyProtocol = 8;
+inline constexpr std::uint32_t kLatestProtocol = kMetadataProtocol;
 
 struct Settings {
   ring::ConvergenceOptions options{};

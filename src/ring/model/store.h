@@ -65,8 +65,34 @@ enum class Detail : std::uint8_t {
   /// The level for a scrub, the background comparison of the replicas' values. The store may read
   /// the keys one after the other, and a large value in pieces, so the result is not atomic. The
   /// store may also skip a value, for example a value that changes meanwhile. A skipped key has its
-  /// true version and expiry time, and the digest 0.
+  /// true version and expiry time, and the digest 0. Only this level fills in KeyState::metadata.
   ForScrub,
+};
+
+/// What a replica must keep equal besides the content that KeyState::digest covers.
+struct KeyMetadata {
+  enum class Kind : std::uint8_t {
+    None,  // The key has no metadata, or the store cannot read it.
+    Stream,
+    Hash,  // The key is a hash on a server that can expire single fields.
+  };
+
+  Kind kind = Kind::None;
+  /// For a stream, a hash of its last id, its consumer groups and their pending entries. For a
+  /// hash, the sum of the hashes of its fields and values that never expire, which is 0 for none.
+  std::uint64_t digest = 0;
+  /// For a stream, the sum of the delivery counts. For a hash, the number of expiring fields.
+  std::uint64_t count = 0;
+  // The remaining members describe the expiring fields of a hash, and are 0 if it has none.
+  std::uint64_t names_digest = 0;
+  Expiry earliest = 0;
+  Expiry latest = 0;
+  std::uint64_t time_sum = 0;  // The sum of the expiry times, modulo 2^64.
+
+  static auto fields(auto& self) {
+    return std::tie(self.kind, self.digest, self.count, self.names_digest, self.earliest,
+                    self.latest, self.time_sum);
+  }
 };
 
 struct KeyState {
@@ -79,8 +105,11 @@ struct KeyState {
   /// The number of fields if the key is a Redis hash and the store can expire single fields, and
   /// otherwise 0. Messages between nodes omit it.
   std::uint64_t field_count = 0;
+  KeyMetadata metadata{};  // Messages between nodes carry it in a MetadataList.
 
   bool is_present() const noexcept { return expiry != kAbsent; }
+  /// Whether a store has skipped the key's value (see Detail::ForScrub).
+  bool is_skipped() const noexcept { return is_present() && digest == 0; }
   static auto fields(auto& self) { return std::tie(self.version, self.expiry, self.digest); }
 };
 

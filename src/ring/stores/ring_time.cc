@@ -209,6 +209,11 @@ void inspect_in_ring_time(ServerStore& server, std::span<const std::string> keys
   server.inspect(keys, detail, [seconds, finish = std::move(done)](Inspection&& found) mutable {
     for (KeyState& state : found.keys) {
       state.expiry = shifted_expiry(state.expiry, -seconds);
+      if (KeyMetadata& fields = state.metadata; fields.earliest != 0) {
+        fields.earliest = shifted_expiry(fields.earliest, -seconds);
+        fields.latest = shifted_expiry(fields.latest, -seconds);
+        fields.time_sum -= fields.count * static_cast<std::uint64_t>(seconds * kMillisPerSecond);
+      }
     }
     finish(std::move(found));
   });

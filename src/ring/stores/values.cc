@@ -246,8 +246,11 @@ std::uint64_t opaque_digest(std::string_view type, std::string_view bytes) noexc
 }
 
 PieceDigest::PieceDigest(std::string_view type, std::uint64_t length)
-    : encoding_(encoding_of_type(type)), length_(length) {
-  if (encoding_ == Encoding::Dump) {
+    : encoding_(type == kExpiringHashType ? Encoding::ExpiringHash : encoding_of_type(type)),
+      length_(length) {
+  if (encoding_ == Encoding::ExpiringHash) {
+    metadata_.kind = KeyMetadata::Kind::Hash;
+  } else if (encoding_ == Encoding::Dump) {
     std::string header;
     append_array_header(header, length);
     start_hash(hash_bytes(type));
@@ -266,6 +269,10 @@ void PieceDigest::add(std::string_view piece) {
       bytes = rest;
     }
     add_to_hash(bytes);
+  } else if (encoding_ == Encoding::Dump && resp::split_words(piece, parts) && !parts.empty()) {
+    add_stream_metadata(parts);
+  } else if (encoding_ == Encoding::ExpiringHash && split_collection(encoding_, piece, parts)) {
+    add_fields(parts);
   } else if (encoding_ == Encoding::Dump && resp::split_array(piece, parts)) {
     count_ += parts.size();
     add_to_hash(piece.substr(piece.find('\n') + 1));
@@ -275,8 +282,38 @@ void PieceDigest::add(std::string_view piece) {
   }
 }
 
+void PieceDigest::add_fields(std::span<const std::string_view> words) {
+  for (std::size_t i = 0; i < words.size(); i += element_width(encoding_)) {
+    const std::uint64_t name = hash_bytes(words[i]);
+    if (std::ranges::contains(recent_fields_, name)) {
+      continue;
+    }
+    recent_fields_.at(count_++ % kRecentFieldsMax) = name;
+    const std::uint64_t field =
+        sum_of_elements(encoding_, words.subspan(i, element_width(encoding_)), 0);
+    sum_ += field;
+    const auto time = base::leading_number<Expiry>(words[i + 2]);
+    if (time <= 0) {
+      metadata_.digest += field;
+      continue;
+    }
+    metadata_.earliest = ++metadata_.count == 1 ? time : std::min(metadata_.earliest, time);
+    metadata_.latest = std::max(metadata_.latest, time);
+    metadata_.names_digest += name;
+    metadata_.time_sum += static_cast<std::uint64_t>(time);
+  }
+}
+
+void PieceDigest::add_stream_metadata(std::span<const std::string_view> words) {
+  metadata_.kind = KeyMetadata::Kind::Stream;
+  for (std::size_t i = 0; i + 1 < words.size(); i += 2) {
+    metadata_.digest += hash_bytes(words[i + 1], hash_bytes(words[i]));
+    metadata_.count += base::leading_number(words[i + 1]);
+  }
+}
+
 std::uint64_t PieceDigest::finish() const noexcept {
-  if (count_ != length_) {
+  if (count_ != length_ && encoding_ != Encoding::ExpiringHash) {
     return 0;
   }
   return hash_ == nullptr ? digest_of_sum(encoding_, sum_)

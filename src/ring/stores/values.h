@@ -4,6 +4,7 @@
 // Threads: Any thread may call these functions, which have no state.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -76,6 +77,9 @@ std::optional<std::uint64_t> collection_digest(Encoding encoding, std::string_vi
 /// depend only on the value's content, and not on the server that holds it.
 std::uint64_t opaque_digest(std::string_view type, std::string_view bytes) noexcept;
 
+/// The type of a hash that PieceDigest receives in Encoding::ExpiringHash.
+inline constexpr std::string_view kExpiringHashType = "expiring_hash";
+
 /// Computes the digest of a string, a collection or a stream that is read in pieces. The result
 /// equals that of string_digest(), collection_digest() or opaque_digest() for the whole value. For
 /// a stream, the whole value is the reply to XRANGE.
@@ -86,16 +90,25 @@ class PieceDigest {
   PieceDigest(std::string_view type, std::uint64_t length);
 
   /// Adds the next piece, which is a RESP2 bulk string or array. The first piece of a string must
-  /// have at least 16 bytes, unless it is the whole string.
+  /// have at least 16 bytes, unless it is the whole string. A piece of a stream is either a reply
+  /// to XRANGE, or pairs of a text that describes some metadata and its delivery count.
   void add(std::string_view piece);
-  /// Returns the digest, or 0 unless the pieces have added up to the constructor's `length`.
+  /// Returns the digest, or 0 unless the pieces have added up to the constructor's `length`. A hash
+  /// of kExpiringHashType may have any length, because its fields can expire during the read.
   std::uint64_t finish() const noexcept;
+  const KeyMetadata& metadata() const noexcept { return metadata_; }
 
  private:
   struct FreeState {
     void operator()(XXH3_state_s* state) const noexcept;
   };
 
+  /// HSCAN repeats some of the fields that it has just returned if expiry makes the server shrink
+  /// the hash. The digest recognizes a repetition among this many fields.
+  static constexpr std::size_t kRecentFieldsMax = 64;
+
+  void add_fields(std::span<const std::string_view> words);
+  void add_stream_metadata(std::span<const std::string_view> words);
   void start_hash(std::uint64_t seed);
   void add_to_hash(std::string_view bytes) noexcept;
 
@@ -105,6 +118,8 @@ class PieceDigest {
   std::uint64_t sum_ = 0;  // For a collection, the sum of the hashes of its elements so far.
   /// For a string or a stream, the running hash of its bytes.
   std::unique_ptr<XXH3_state_s, FreeState> hash_;
+  KeyMetadata metadata_;
+  std::array<std::uint64_t, kRecentFieldsMax> recent_fields_{};  // The hashes of their names.
 };
 
 }  // namespace kvferry::convergence

@@ -131,7 +131,10 @@ void Batch::prepare_anew() {
       {.demand = demand_,
        .straggler_wait = straggler_wait(Poll::StragglerWait::None),
        .needs_all_contents = prepares_ <= kPreparesForAllContentsMax},
-      {.ballot = ballot_.version.stamp, .keys = keys_, .wants_digests = wants_digests_},
+      {.ballot = ballot_.version.stamp,
+       .keys = keys_,
+       .wants_digests = wants_digests_,
+       .wants_metadata = wants_digests_ && node_.peers.all_speak(kMetadataProtocol)},
       [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
 }
 
@@ -158,6 +161,7 @@ void Batch::on_prepared(Prepared prepared) {
     return;
   }
   base_ = std::move(prepared.base);
+  needs_copy_ = needs_copy_ || prepared.needs_copy;
   if (!executed_as_) {
     if (!replies_.empty() || prepared.needs_version) {
       execute(true);
@@ -262,19 +266,23 @@ Accept Batch::compose_accept(Executed& executed, bool runs_commands) {
   for (std::size_t i = 0; i < keys_.size(); ++i) {
     request.before[i].digest = request.before[i].is_present() ? base_[i].digest : 0;
   }
+  bool is_repeatable = !needs_copy_;
   for (std::size_t i = 0; runs_commands && i < commands_.size(); ++i) {
     std::string& reply = executed.written.replies[i];
     std::optional<std::string> replay = node_.store.replay_form(commands_[i], reply);
     if (replay == kUnrepeatable) {
-      // Followers cannot repeat this command with the same result. A follower runs the commands
-      // only if its version of each key equals the one in `request.before`, so put a version there
-      // that no follower can have. Each follower then copies the keys from the leader instead.
-      request.before.front().version = request.version;
+      is_repeatable = false;
     } else if (!replay || !replay->empty()) {
       request.reply_hashes.push_back(replay ? 0 : reply_hash(reply));
       request.commands.push_back(replay ? std::move(*replay) : commands_[i]);
     }
     replies_[slots_[i]] = std::move(reply);
+  }
+  if (!is_repeatable) {
+    // A follower runs the commands only if its version of each key equals the one in
+    // `request.before`, so put a version there that no follower can have. Each follower then copies
+    // the keys from the leader instead.
+    request.before.front().version = request.version;
   }
   return request;
 }

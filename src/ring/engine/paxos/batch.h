@@ -137,6 +137,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   bool are_overwrites_ = true;
   bool runs_alone_;
   bool wants_digests_;
+  bool needs_copy_ = false;  // Some prepare has set Prepared::needs_copy.
   bool is_started_ = false;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "ring/engine/paxos/acceptor.h"
+#include "ring/engine/paxos/key_comparison.h"
 #include "ring/engine/paxos/locked_operation.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/puller.h"
@@ -158,7 +159,8 @@ class PaxosFollower::PrepareOperation final : public LockedOperation {
 
   void run() {
     node_.clock.observe(request_.ballot);
-    start(request_.keys, request_.wants_digests ? Detail::WithDigest : Detail::WithExpiry,
+    const Detail content = request_.wants_metadata ? Detail::ForScrub : Detail::WithDigest;
+    start(request_.keys, request_.wants_digests ? content : Detail::WithExpiry,
           request_.wants_digests ? Admission::Recovering : Admission::Pulled);
   }
 
@@ -167,13 +169,17 @@ class PaxosFollower::PrepareOperation final : public LockedOperation {
     const auto is_unversioned = [](const KeyState& state) {
       return state.version.is_zero() && state.is_present();
     };
+    if (detail_ == Detail::ForScrub && std::ranges::any_of(states_, &KeyState::is_skipped)) {
+      inspect(Detail::WithDigest);
+      return;
+    }
     // A replica that is still recovering its keys gives no Paxos promise. It still reports the
     // hashes of its values, because if replicas have different values with the same version, the
     // leader keeps the most common value.
     const bool is_witness = request_.wants_digests && !vote(true).is_granted();
     if (is_witness || !acceptor_.permits_ballot(request_.ballot, bound())) {
       finish(vote(false));
-    } else if (detail_ != Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
+    } else if (detail_ < Detail::WithDigest && std::ranges::any_of(states_, is_unversioned)) {
       inspect(Detail::WithDigest);
     } else {
       // The promise must survive a restart before the leader learns of it.
@@ -187,6 +193,7 @@ class PaxosFollower::PrepareOperation final : public LockedOperation {
 
   void finish(const Vote& vote) {
     PrepareReply reply{.vote = vote, .keys = std::move(states_)};
+    reply.metadata = request_.wants_metadata ? list_metadata(reply.keys) : std::nullopt;
     respond_(&reply);
     unlock();
   }

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "ring/engine/paxos/key_comparison.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/state/node_context.h"
 
@@ -56,6 +57,9 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       node_.messenger.call(range_.owners[i].id, request_, [this, poll, i](PrepareReply* reply) {
         const bool is_sound =
             reply != nullptr && !poll->is_over() && reply->keys.size() == request_.keys.size();
+        if (is_sound) {
+          assign_metadata(reply->metadata, reply->keys);
+        }
         if (is_sound && reply->vote.is_granted()) {
           states_[i] = std::move(reply->keys);
           note_rival(range_.owners[i], reply->vote.bound);
@@ -78,28 +82,82 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     }
   }
 
+  /// Whether two states of a key count as equal.
+  using Equality = bool (Preparation::*)(const KeyState&, const KeyState&) const;
+
+  bool has_same_value(const KeyState& left, const KeyState& right) const {
+    return left.version == right.version && left.is_present() == right.is_present() &&
+           has_same_content(left, right, now_);
+  }
+
+  bool is_same(const KeyState& left, const KeyState& right) const {
+    return has_same_value(left, right) &&
+           (!request_.wants_metadata ||
+            (has_same_expiry(left, right, now_) && has_same_metadata(left, right, now_)));
+  }
+
   /// Returns the index of the promising replica with the best state of the key. The highest version
   /// wins. Ties go to a key that exists, then to the most common content, and then to the first
   /// rack.
   std::size_t best_owner(std::size_t key) const {
     const auto rank = [&](std::size_t owner) {
       const KeyState& state = states_[owner][key];
-      return std::tuple(state.version, state.is_present(), count_equal(key, state),
+      return std::tuple(state.version, state.is_present(),
+                        count_equal(key, state, &Preparation::has_same_value),
                         ~range_.owners[owner].rack);
     };
     std::size_t best = 0;
     for (std::size_t owner = 1; owner < states_.size(); ++owner) {
       best = !states_[owner].empty() && rank(owner) > rank(best) ? owner : best;
     }
+    return request_.wants_metadata ? best_metadata_owner(key, best) : best;
+  }
+
+  /// Among the replicas that have the same value as `best`, returns one with the most common expiry
+  /// time and metadata. Ties go to more deliveries, because a server's restart can only forget
+  /// some, and then to later expiry times, which lose no data.
+  std::size_t best_metadata_owner(std::size_t key, std::size_t best) const {
+    const auto rank = [&](std::size_t owner) {
+      const KeyState& state = states_[owner][key];
+      const KeyMetadata& metadata = state.metadata;
+      return std::tuple(metadata.kind != KeyMetadata::Kind::None,
+                        count_equal(key, state, &Preparation::is_same),
+                        metadata.kind == KeyMetadata::Kind::Hash ? ~metadata.count : metadata.count,
+                        state.expiry == kPersistent, state.expiry, metadata.time_sum);
+    };
+    const KeyState& value = states_[best][key];
+    for (std::size_t owner = 0; owner < states_.size(); ++owner) {
+      const bool has_value = !states_[owner].empty() && has_same_value(states_[owner][key], value);
+      best = has_value && rank(owner) > rank(best) ? owner : best;
+    }
     return best;
   }
 
-  std::size_t count_equal(std::size_t key, const KeyState& state) const {
+  std::size_t count_equal(std::size_t key, const KeyState& state, Equality equality) const {
     const auto is_equal = [&](const std::vector<KeyState>& other) {
-      return !other.empty() && is_same(other[key], state);
+      return !other.empty() && (this->*equality)(other[key], state);
     };
     return static_cast<std::size_t>(std::ranges::count_if(states_, is_equal) +
                                     std::ranges::count_if(witnessed_, is_equal));
+  }
+
+  /// Makes the followers copy a key that is about to get a new version, if their digests cannot
+  /// show whether they have the state `base`. A leader whose server lacks the metadata must not be
+  /// the source of such a copy.
+  void plan_copy(std::size_t key, KeyState& base) {
+    if (base.metadata.kind != states_.front()[key].metadata.kind || base.version.is_zero()) {
+      return;
+    }
+    // The digest of a hash changes whenever one of its fields expires, so nothing can expect it.
+    const bool has_expiring_fields =
+        base.metadata.kind == KeyMetadata::Kind::Hash && base.metadata.count != 0;
+    const auto has_other_metadata = [&](const std::vector<KeyState>& other) {
+      return !other.empty() && !has_same_metadata(other[key], base, now_);
+    };
+    if (has_expiring_fields || std::ranges::any_of(states_, has_other_metadata)) {
+      result_.needs_copy = true;
+      base.digest = has_expiring_fields ? 0 : base.digest;
+    }
   }
 
   /// Whether a connected replica has not answered, and its answer could make another value of the
@@ -113,12 +171,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       const bool is_connected = peer != nullptr && peer->link == LinkState::Up;
       is_missing = is_missing || (is_silent && is_connected);
     }
-    return is_missing && 2 * count_equal(key, best) <= states_.size();
-  }
-
-  static bool is_same(const KeyState& left, const KeyState& right) {
-    return left.version == right.version && left.is_present() == right.is_present() &&
-           left.digest == right.digest;
+    return is_missing && 2 * count_equal(key, best, &Preparation::is_same) <= states_.size();
   }
 
   void on_polled(bool has_quorum) {
@@ -126,6 +179,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
       done_({});
       return;
     }
+    now_ = node_.clock.unix_ms();
     for (std::size_t owner = 0; request_.wants_digests && owner < states_.size(); ++owner) {
       if (!states_[owner].empty()) {
         result_.promisers.push_back(range_.owners[owner].id);
@@ -136,7 +190,8 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
     for (std::size_t key = 0; key < request_.keys.size(); ++key) {
       const bool may_pull = node_.settings.has(Safeguard::PullAfterPrepare);
       const std::size_t owner = may_pull ? best_owner(key) : 0;
-      const KeyState& best = result_.base.emplace_back(states_[owner][key]);
+      const KeyState& best = states_[owner][key];
+      result_.base.push_back(best);
       // Whether the key must be written again under a new version, given the states that one
       // replica has reported (`other`). That holds if the replica has the same version as `best`
       // but another value, or has a value without any version. An unversioned value forces the
@@ -160,6 +215,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
           return;
         }
         result_.needs_version = true;
+        plan_copy(key, result_.base.back());
       }
       if (!is_same(best, states_.front()[key])) {
         by_source[range_.owners[owner].id].push_back(key);
@@ -217,6 +273,7 @@ class Preparation : public std::enable_shared_from_this<Preparation> {
   /// which value is the most common.
   std::vector<std::vector<KeyState>> witnessed_;
   bool needs_all_contents_ = false;
+  Expiry now_ = 0;  // The ring's clock when the last replica had answered.
   // Each replica's incarnation (an id that changes when its store loses data) at the start of the
   // prepare. The map is filled only if the request asks for hashes of the values.
   std::map<NodeId, Stamp> incarnations_;

@@ -25,6 +25,9 @@ struct Prepared {
   /// Whether the keys need a new version to make the replicas equal. That holds if some replica has
   /// a key without a version, or has different content at the highest version.
   bool needs_version = false;
+  /// Whether all followers must copy the keys from this replica, because their digests cannot show
+  /// which of them have the right metadata.
+  bool needs_copy = false;
   /// The highest ballot of another leader that a promising replica in this datacenter has seen.
   Stamp rival{};
   /// The prepare has failed because a connected replica did not report the hash of its value, which

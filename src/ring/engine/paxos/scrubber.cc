@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "ring/engine/paxos/acceptor.h"
+#include "ring/engine/paxos/key_comparison.h"
 #include "ring/engine/paxos/locked_operation.h"
 #include "ring/engine/paxos/update_sender.h"
 #include "ring/engine/repair/local_replica.h"
@@ -58,8 +59,10 @@ class OutgoingAdoption final : public LockedOperation {
   StepDone done_;
 };
 
-bool is_skipped(const KeyState& state) {
-  return state.is_present() && state.digest == 0;
+/// Whether a scrub must leave the key out. Without metadata, a hash field that expires between the
+/// reads of two replicas would look like damage.
+bool is_incomparable(const KeyState& state, bool has_metadata) {
+  return state.is_skipped() || (!has_metadata && state.metadata.kind == KeyMetadata::Kind::Hash);
 }
 
 struct Mismatches {
@@ -240,12 +243,16 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
       questions[owner.id].second.push_back(own[i]);
     }
   }
-  for (const auto& [peer, question] : questions) {
+  // Any replica may lead the repair, and one of an earlier release would not see such a difference.
+  const bool wants_metadata = node_.peers.all_speak(kMetadataProtocol);
+  for (auto& [peer, question] : questions) {
+    question.first.wants_metadata = wants_metadata ? std::optional(true) : std::nullopt;
     node_.messenger.call(
         peer, question.first,
-        [this, found, asked = question, step = compared->branch()](const InspectReply* reply) {
+        [this, found, asked = question, step = compared->branch()](InspectReply* reply) {
           if (reply != nullptr) {
-            find_mismatches(asked.first.keys, asked.second, reply->keys, found->keys);
+            assign_metadata(reply->metadata, reply->keys);
+            find_mismatches(asked.first, asked.second, reply->keys, found->keys);
           } else {
             found->unanswered.insert(asked.first.keys.begin(), asked.first.keys.end());
           }
@@ -255,25 +262,33 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
   compared->close();
 }
 
-void Scrubber::find_mismatches(const std::vector<std::string>& keys,
-                               const std::vector<KeyState>& own,
+void Scrubber::find_mismatches(const Inspect& request, const std::vector<KeyState>& own,
                                const std::vector<KeyState>& theirs,
                                std::set<std::string>& suspects) {
   for (std::size_t i = 0; theirs.size() == own.size() && i < own.size(); ++i) {
-    if (differs(own[i], theirs[i]) && suspects.insert(keys[i]).second) {
+    if (differs(own[i], theirs[i], request.wants_metadata.has_value()) &&
+        suspects.insert(request.keys[i]).second) {
       ++node_.counters.content_mismatches;
     }
   }
 }
 
-/// Whether two replicas have different content for a key at the same version. A key that only one
+/// Whether two replicas differ on a key at the same version. A key that only one
 /// replica has does not count if it may have expired or been evicted on the other.
-bool Scrubber::differs(const KeyState& own, const KeyState& theirs) const {
+bool Scrubber::differs(const KeyState& own, const KeyState& theirs, bool has_metadata) const {
   if (own.version != theirs.version || !own.is_present()) {
     return false;
   }
-  return theirs.is_present() ? !is_skipped(own) && own.digest != theirs.digest
-                             : own.expiry == kPersistent && !node_.state.opening().evicts;
+  const Expiry now = node_.clock.unix_ms();
+  if (!theirs.is_present()) {
+    return !may_have_vanished(own, now) && !node_.state.opening().evicts;
+  }
+  if (is_incomparable(own, has_metadata)) {
+    return false;
+  }
+  return !has_same_content(own, theirs, now) ||
+         (has_metadata &&
+          !(has_same_expiry(own, theirs, now) && has_same_metadata(own, theirs, now)));
 }
 
 void Scrubber::report_undecided() {
@@ -323,9 +338,13 @@ void Scrubber::serve(const Inspect& request, Respond<InspectReply> respond) {
     return;
   }
   node_.store.inspect(request.keys, Detail::ForScrub,
-                      [this, respond = std::move(respond)](Inspection&& found) mutable {
+                      [this, wants_metadata = request.wants_metadata.has_value(),
+                       respond = std::move(respond)](Inspection&& found) mutable {
                         InspectReply reply{.keys = std::move(found.keys)};
-                        std::ranges::replace_if(reply.keys, is_skipped, KeyState{});
+                        for (KeyState& state : reply.keys) {
+                          state = is_incomparable(state, wants_metadata) ? KeyState{} : state;
+                        }
+                        reply.metadata = wants_metadata ? list_metadata(reply.keys) : std::nullopt;
                         const bool is_sound =
                             found.outcome == StoreOutcome::Done && may_compare(node_);
                         respond(is_sound ? &reply : nullptr);

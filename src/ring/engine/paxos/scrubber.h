@@ -1,5 +1,5 @@
-// Scrubber: walks the store and compares the content of each key with the other replicas.
-// A key's leader is the replica that orders its updates.
+// Scrubber: walks the store and compares each key with the other replicas, as key_comparison.h
+// defines. A key's leader is the replica that orders its updates.
 //
 // The leader gives a new version to every key that has no version, or whose replicas differ at the
 // same version. The first scrub thereby versions the data that was written before convergence was
@@ -60,9 +60,9 @@ class Scrubber {
   /// Compares the keys with the other replicas one key at a time, so that a slow store does not
   /// make the request time out.
   void compare_singly(std::vector<std::string> keys, std::vector<KeyState> own, StepDone done);
-  void find_mismatches(const std::vector<std::string>& keys, const std::vector<KeyState>& own,
+  void find_mismatches(const Inspect& request, const std::vector<KeyState>& own,
                        const std::vector<KeyState>& theirs, std::set<std::string>& suspects);
-  bool differs(const KeyState& own, const KeyState& theirs) const;
+  bool differs(const KeyState& own, const KeyState& theirs, bool has_metadata) const;
   void report_undecided();
   void reconcile(const std::string& key, StepDone done);
   /// Gives a version to a key that the store has without one.

@@ -49,7 +49,8 @@ void learn_flushes(NodeContext& node, const NodeStatus& peer) {
 
 std::uint32_t offered_protocol(const NodeStatus& status) {
   if (status.flushes) {
-    return status.store_format != 0 ? kTransferProtocol : kFlushStampsProtocol;
+    return std::max(status.protocol,
+                    status.store_format != 0 ? kTransferProtocol : kFlushStampsProtocol);
   }
   if (status.offers_flush) {
     return kFlushProtocol;
@@ -367,6 +368,7 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
   status.offers_flush = node_.settings.protocol >= kFlushProtocol;
   if (node_.settings.protocol >= kTransferProtocol) {
     status.store_format = format_number(local.opening().format);
+    status.protocol = node_.settings.protocol >= kMetadataProtocol ? node_.settings.protocol : 0;
   }
   if (node_.settings.protocol >= kFlushStampsProtocol) {
     status.flushes.emplace(node_.applied_flushes.all().begin(), node_.applied_flushes.all().end());

@@ -29,6 +29,7 @@ void digest_redis_keys(RedisLink& link, RedisReads& reads, std::span<const std::
 /// A value is skipped if it exceeds kDigestedMemoryBytesMax, if its version, type or length changes
 /// between two pieces, or if its pieces do not add up to its length. A value is read whole if a
 /// module defines its type, or if the Redis user may not run the commands of lua/digest_pieces.lua.
+/// Such a value has no KeyMetadata.
 void digest_redis_keys_in_pieces(RedisLink& link, RedisReads& reads,
                                  std::span<const std::string> keys, Store::Done<Inspection> done);
 

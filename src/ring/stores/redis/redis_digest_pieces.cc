@@ -150,14 +150,17 @@ class PieceReading : public std::enable_shared_from_this<PieceReading> {
       begun_ = {state.version, std::string(visit.type), visit.length,
                 backend::time_for_bytes(step_bytes), PieceDigest(visit.type, length)};
     } else if (state.version != begun_->version || visit.type != begun_->type ||
-               visit.length != begun_->length) {
+               (visit.length != begun_->length && visit.type != kExpiringHashType)) {
       return true;
     }
     for (const std::string_view piece : visit.pieces) {
       begun_->digest.add(piece);
     }
     begun_->position = visit.position;
-    state.digest = visit.position.empty() ? begun_->digest.finish() : 0;
+    if (visit.position.empty()) {
+      state.digest = begun_->digest.finish();
+      state.metadata = begun_->digest.metadata();
+    }
     return visit.position.empty();
   }
 

@@ -5,11 +5,14 @@
 -- The reply has one element for each key that the script has reached. For a short string, the element is the value. For any
 -- other key, it is an array of five elements: the type; the estimated memory; the length, or -1 if the value cannot be read in
 -- pieces; the next position, which is empty after the last piece; and the pieces.
+--
+-- The pieces include the key's metadata, in the forms that PieceDigest (ring/stores/values.h) takes. On a server that can expire
+-- single fields, a hash has the type `expiring_hash`.
 
 local position, old_kind, budget, memory_max, step_max = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4]), tonumber(ARGV[5])
 local call, room = redis.call, budget
 local commands = {string = {'STRLEN', 'GETRANGE'}, list = {'LLEN', 'LRANGE'}, set = {'SCARD', 'SSCAN'},
-  hash = {'HLEN', 'HSCAN'}, zset = {'ZCARD', 'ZRANGE'}, stream = {'XLEN', 'XRANGE'}}
+  hash = {'HLEN', 'HSCAN'}, expiring_hash = {'HLEN', 'HSCAN'}, zset = {'ZCARD', 'ZRANGE'}, stream = {'XLEN', 'XRANGE'}}
 -- The server's time grows with the number of strings in a reply too, so each string counts as this many extra bytes.
 local word_bytes = 48
 -- MEMORY USAGE examines at most this many elements of a large value. Examining all would block the server, and the default of
@@ -17,6 +20,10 @@ local word_bytes = 48
 local samples_max = 20000
 -- Each LRANGE walks the list up to its first element, so a long list is read with only about this many LRANGE calls.
 local list_steps = 8192
+-- One HPEXPIRETIME names at most this many fields, because Lua limits the number of arguments.
+local fields_max = 1000
+-- Lua rounds larger integers, and a copy of a stream caps its delivery counts at this number.
+local exact_count_max = 2 ^ 53
 
 local function may_run(...)
   local is_known, is_allowed = pcall(redis.acl_check_cmd, ...)
@@ -30,15 +37,68 @@ local function size_of(value)
   return size
 end
 
+local function by_name(words)
+  local values = {}
+  for i = 1, #words, 2 do values[words[i]] = words[i + 1] end
+  return values
+end
+
+-- Turns the pairs of HSCAN into triples that end with the field's expiry time, and drops the fields that have expired.
+local function with_field_times(key, words)
+  local triples = {}
+  for first = 1, #words, 2 * fields_max do
+    local names = {}
+    for at = first, math.min(#words, first + 2 * fields_max - 1), 2 do names[#names + 1] = words[at] end
+    for i, time in ipairs(call('HPEXPIRETIME', key, 'FIELDS', #names, unpack(names))) do
+      if time ~= -2 then
+        local at = #triples
+        triples[at + 1], triples[at + 2], triples[at + 3] = names[i], words[first + 2 * i - 1], ('%.0f'):format(time)
+      end
+    end
+  end
+  return triples
+end
+
+-- Returns a piece of a stream's metadata, and the next position. The position holds the number of a consumer group and the id
+-- of its last pending entry that was read. Group 0 stands for the stream itself.
+--
+-- The piece leaves out what healthy replicas do not share. Each server has its own idle times and its own way to count the
+-- entries that a group has read, and a restart drops a consumer that has never received an entry.
+local streams = {}
+local function read_groups(key, from, count)
+  streams[key] = streams[key] or by_name(call('XINFO', 'STREAM', key, 'FULL', 'COUNT', 1))
+  local stream, turn, id = streams[key], from:match('g(%d+) (.*)')
+  local words, page = {}, {}
+  local function add(text, deliveries)
+    words[#words + 1] = text
+    words[#words + 1] = ('%.0f'):format(math.min(deliveries, exact_count_max))
+  end
+  turn = tonumber(turn)
+  if turn == 0 then
+    add(stream['last-generated-id'], 0)
+  elseif stream.groups[turn] then
+    local group = by_name(stream.groups[turn])
+    local name = #group.name .. ' ' .. group.name
+    if id == '' then add(name .. ' ' .. group['last-delivered-id'], 0) end
+    page = call('XPENDING', key, group.name, id == '' and '-' or '(' .. id, '+', count)
+    for _, entry in ipairs(page) do add(name .. ' ' .. entry[1] .. ' ' .. entry[2], entry[4]) end
+  end
+  if #page == count then return words, 'g' .. turn .. ' ' .. page[count][1] end
+  return words, turn < #stream.groups and 'g' .. turn + 1 .. ' '
+end
+
 -- Returns about `count` elements of `key` from the position `from`, and the next position, which is false at the value's end.
 local function read(key, kind, length, from, count)
   local command = commands[kind][2]
-  if kind == 'set' or kind == 'hash' then
+  if command == 'SSCAN' or command == 'HSCAN' then
     local page = call(command, key, from, 'COUNT', count)
-    return page[2], page[1] ~= '0' and page[1]
+    return kind == 'expiring_hash' and with_field_times(key, page[2]) or page[2], page[1] ~= '0' and page[1]
+  elseif kind == 'stream' and from:sub(1, 1) == 'g' then
+    return read_groups(key, from, count)
   elseif kind == 'stream' then
     local entries = call(command, key, from, '+', 'COUNT', count)
-    return entries, #entries == count and '(' .. entries[count][1]
+    if #entries == count then return entries, '(' .. entries[count][1] end
+    return entries, may_run('XINFO', 'STREAM', key) and may_run('XPENDING', key, '') and 'g0 '
   end
   local last = ('%d'):format(from + count - 1)
   local piece = kind == 'zset' and call(command, key, from, last, 'WITHSCORES') or call(command, key, from, last)
@@ -66,6 +126,7 @@ local function visit(key, from)
   local memory, names = memory_of(key), commands[kind]
   if not (names and may_run(names[1], key) and may_run(names[2], key, '0', '0')) then return {kind, memory, -1, '', {}} end
   local length = call(names[1], key)
+  if kind == 'hash' and may_run('HPEXPIRETIME', key, 'FIELDS', '1', '') then kind = 'expiring_hash' end
   if from ~= '' then
     if kind ~= old_kind then return {kind, memory, length, '', {}} end
   elseif memory > room then
