@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "core/base/check.h"
@@ -93,28 +94,31 @@ void QuorumPath::send(Call& call, const memcache::Request& request,
   }
 }
 
-void QuorumPath::send_to_all(Call& call, const Request& request, bool awaits_all) {
-  view_.list_nodes(nodes_.failures(true), replicas_);
+void QuorumPath::choose_all(bool is_write, bool skips_own) {
+  view_.list_nodes(nodes_.failures(is_write), replicas_);
+  if (!skips_own || replicas_.size() == 1) {
+    return;
+  }
+  const auto datacenter_of = [this](std::uint32_t node) {
+    return ring().racks()[ring().rack_of(node)].datacenter;
+  };
+  replicas_.erase(replicas_.begin());
+  std::ranges::sort(replicas_, {}, [&](const Replica& one) {
+    return std::tuple(one.failure != Failure::None,
+                      datacenter_of(one.node) != datacenter_of(view_.self()), one.node);
+  });
+}
+
+void QuorumPath::send_to_all(Call& call, const Request& request, bool awaits_all, bool skips_own) {
+  choose_all(true, skips_own);
   take_ring_call().start(call, request,
                          {.level = Consistency::DcOne, .is_write = true, .awaits_all = awaits_all},
                          replicas_);
 }
 
-void QuorumPath::send_to_others(Call& call, const Request& request) {
-  view_.list_nodes(nodes_.failures(true), replicas_);
-  // Remove this node, which is first in the list. If the ring has no other node, keep this node, so
-  // that the client gets the error of this node's store.
-  if (replicas_.size() > 1) {
-    replicas_.erase(replicas_.begin());
-  }
-  std::ranges::partition(replicas_,
-                         [](const Replica& one) { return one.failure == Failure::None; });
-  take_ring_call().start(call, request, {.level = Consistency::DcOne, .is_write = true}, replicas_);
-}
-
-void QuorumPath::send_to_each(Call& call, const Request& request) {
-  std::vector<Replica> all;
-  view_.list_nodes(nodes_.failures(true), all);
+void QuorumPath::send_to_each(Call& call, const Request& request, bool skips_own) {
+  choose_all(true, skips_own);
+  std::vector<Replica> all = replicas_;
   const auto is_down = [](const Replica& one) { return one.failure != Failure::None; };
   all.erase(std::remove_if(all.begin() + 1, all.end(), is_down), all.end());
   fanout::RedisParts::start(calls_, call, request, {.way_count = all.size()},
@@ -123,7 +127,12 @@ void QuorumPath::send_to_each(Call& call, const Request& request) {
                             });
 }
 
-void QuorumPath::send_home(Call& call, const Request& request) {
+void QuorumPath::send_home(Call& call, const Request& request, bool skips_own) {
+  if (skips_own) [[unlikely]] {
+    choose_all(false, true);
+    send(call, request, {});
+    return;
+  }
   const Failure failure = nodes_.failures(false)[view_.self()];
   if (failure != Failure::None) {
     call::fail(call, redis_error(text_of(failure)), call::not_sent(to_call_failure(failure).kind));

@@ -69,14 +69,16 @@ class QuorumPath final : private RingCallHome, private PopQueueHome {
   /// Sends a memcached `request`, which must have one key, to the replicas from choose().
   void send(call::Call& call, const memcache::Request& request, const Quorum::Options& options);
 
+  /// The next three functions send a request without keys. If `skips_own` is set, other nodes stand
+  /// in for this node's store, unless the ring has no other node.
+  ///
   /// Sends a request to this node's store alone.
-  void send_home(call::Call& call, const redis::Request& request);
+  void send_home(call::Call& call, const redis::Request& request, bool skips_own);
   /// Sends a request to all nodes. The client gets the reply of this node's store.
-  void send_to_all(call::Call& call, const redis::Request& request, bool awaits_all);
-  /// Sends a request to all other nodes. The client gets the reply of one node that is up.
-  void send_to_others(call::Call& call, const redis::Request& request);
+  void send_to_all(call::Call& call, const redis::Request& request, bool awaits_all,
+                   bool skips_own);
   /// Sends a request to each node that is up, and merges the replies by the command's own rule.
-  void send_to_each(call::Call& call, const redis::Request& request);
+  void send_to_each(call::Call& call, const redis::Request& request, bool skips_own);
 
   /// While a client's SPOP is picking members, must_hold() is true for that client's later
   /// requests. The caller must then pass them to hold(), which sends them afterwards (pop_queue.h).
@@ -97,6 +99,8 @@ class QuorumPath final : private RingCallHome, private PopQueueHome {
   bool is_idle() const noexcept { return live_ == 0; }
 
  private:
+  /// Fills replicas_ with all nodes. The first is the one whose reply the client should get.
+  void choose_all(bool is_write, bool skips_own);
   /// Whether the request can go straight to the first of replicas_, without a RingCall. That
   /// replica must be available, and the request must be unable to need a second replica.
   bool passes_through(const Quorum::Options& options) const;

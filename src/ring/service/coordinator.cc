@@ -269,7 +269,7 @@ void Coordinator::dispatch(Call& call, const Request& request, const RoutingDeci
       send_by_keys(call, request, decision);
       return;
     case Action::SendHome:
-      quorum_.send_home(call, request);
+      quorum_.send_home(call, request, skips_own_store(request));
       return;
     case Action::SendToAll:
       send_to_all(call, request);
@@ -303,13 +303,20 @@ void Coordinator::dispatch(Call& call, const Request& request, const RoutingDeci
   }
 }
 
+/// Whether other nodes must serve a request without keys, because this node's store is down.
+/// Commands such as INFO describe the node itself, so no other node can answer them.
+bool Coordinator::skips_own_store(const Request& request) const {
+  return engine_ != nullptr && !engine_->is_store_ready() &&
+         request.command.routing != redis::Routing::Local;
+}
+
 /// Sends a command to the store of every node. A write is answered only after the nodes have
 /// replied, because the client's next request may reach any node by another path, and must see the
 /// write. Most SCRIPT commands are answered without that wait, as in Dynomite, because clients
 /// recover from NOSCRIPT.
 void Coordinator::send_to_all(Call& call, const Request& request) {
   if (engine_ == nullptr) {
-    quorum_.send_to_all(call, request, request.command.is_write());
+    quorum_.send_to_all(call, request, request.command.is_write(), false);
     return;
   }
   engine_->note_script_command(request);
@@ -317,12 +324,11 @@ void Coordinator::send_to_all(Call& call, const Request& request) {
   // succeeds if it succeeds on any node, and SCRIPT FLUSH is answered only after it has reached all
   // nodes.
   if (request.command.merge == redis::Merge::FirstSuccess) {
-    quorum_.send_to_each(call, request);
-  } else if (request.command.id == redis::Id::ScriptLoad && !engine_->is_store_ready()) {
-    quorum_.send_to_others(call, request);
+    quorum_.send_to_each(call, request, skips_own_store(request));
   } else {
     quorum_.send_to_all(call, request,
-                        request.command.is_write() || request.command.id == redis::Id::ScriptFlush);
+                        request.command.is_write() || request.command.id == redis::Id::ScriptFlush,
+                        skips_own_store(request));
   }
 }
 
@@ -339,7 +345,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request,
   if (outcome != redis::KeyOutcome::Found || keys_.is_empty()) {
     if (decision.path == Path::Direct) {
       // The request has no keys, or is malformed. The local store can answer it in either case.
-      quorum_.send_home(call, request);
+      quorum_.send_home(call, request, skips_own_store(request));
     } else {
       send_whole({.group = ring().group_of("")});
     }

@@ -11,6 +11,8 @@
 //   SCRIPT LOAD, FLUSHALL ...          to all nodes; the client gets the local store's reply
 //   memcached's multi-key get          one request per key
 //
+// With `convergence: on`, another node stands in for a local store that is down.
+//
 // A request's consistency level is the first of these that is set: the request's own level, the
 // connection's level, the level of the key's bucket type (a key prefix with its own settings), and
 // the node's default level.
@@ -165,9 +167,11 @@ class Coordinator final : public call::Target,
   void send_released(call::Call& call, const redis::Request& request,
                      const LevelOverride& wanted) override;
   void dispatch(call::Call& call, const redis::Request& request, const RoutingDecision& decision);
+  bool skips_own_store(const redis::Request& request) const;
   void send_to_all(call::Call& call, const redis::Request& request);
   void send_by_keys(call::Call& call, const redis::Request& request,
                     const RoutingDecision& decision);
+  void note_split_risk(const redis::Request& request);
   void send_together(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   void send_apart(call::Call& call, const redis::Request& request, const LevelOverride& wanted);
   /// Sends a request whose owner group is known, either to the replication engine or to Dynomite's

@@ -390,7 +390,7 @@ ring::Action EnginePath::action_of(const redis::Request& request, ring::Path pat
   if (command.id == redis::Id::ScriptExists) {
     return FindScripts;
   }
-  if (scripts.is_active && changes_libraries(request) && !scripts.forbids_listing) {
+  if (scripts.is_active && changes_libraries(command) && !scripts.forbids_listing) {
     return ChangeLibraries;
   }
   const bool is_evalsha = command.id == redis::Id::Evalsha && request.args.size() >= 2;

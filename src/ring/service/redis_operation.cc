@@ -199,8 +199,8 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
   }
 }
 
-bool changes_libraries(const redis::Request& request) {
-  const redis::CommandId id = request.command.id;
+bool changes_libraries(const redis::Command& command) {
+  const redis::CommandId id = command.id;
   return id == redis::Id::FunctionLoad || id == redis::Id::FunctionDelete ||
          id == redis::Id::FunctionFlush || id == redis::Id::FunctionRestore;
 }

@@ -53,7 +53,7 @@ void find_distinct_keys(const redis::Request& request, redis::KeyPlaces& places,
                         std::vector<std::string_view>& keys);
 
 /// Whether the request is FUNCTION LOAD, DELETE, FLUSH or RESTORE.
-bool changes_libraries(const redis::Request& request);
+bool changes_libraries(const redis::Command& command);
 /// Updates the catalog `scripts` if the request is EVAL, EVAL_RO, SCRIPT LOAD or SCRIPT FLUSH.
 /// Returns whether the request has added a new script.
 bool note_scripts(const redis::Request& request, ScriptCatalog& scripts);

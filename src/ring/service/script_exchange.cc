@@ -5,7 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "core/protocol/redis_commands/command_table.h"
 #include "ring/model/codec.h"
+#include "ring/service/redis_operation.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/scripts/script_installer.h"
 
@@ -17,6 +19,10 @@ constexpr base::Millis kScriptReviewInterval{100};
 /// seems to have changed, but never more often than the nodes exchange status messages.
 constexpr base::Millis kScriptUpdateInterval{1'000};
 constexpr base::Millis kScriptUpdateTimeout{5'000};
+/// A delegated command needs two exchanges with the other nodes, and the time of its own store.
+constexpr base::Millis kDelegationTimeout = 3 * kScriptUpdateTimeout;
+constexpr std::string_view kTooFewNodesText =
+    "a change of function libraries needs half of the datacenter's nodes";
 /// A node exchanges no scripts for this long after a SCRIPT FLUSH. The flush reaches the nodes at
 /// different times, so a peer could otherwise send the flushed scripts back.
 constexpr base::Millis kQuietAfterScriptFlush{1'000};
@@ -145,6 +151,10 @@ void ScriptExchange::on_request(std::string_view payload, Responder respond) {
     respond({});
     return;
   }
+  if (request.delegated) {
+    serve_delegated(std::move(*request.delegated), std::move(respond));
+    return;
+  }
   catalog_.libraries.merge(request.libraries);
   ScriptUpdate reply = own_update(request.libraries_hash);
   for (std::size_t i = 0; reply.cache_id != 0 && i < request.scripts.size(); ++i) {
@@ -196,15 +206,71 @@ void ScriptExchange::ask_all(bool wants_storing, StepDone done) {
 }
 
 void ScriptExchange::execute(std::string command, OperationHandler done) {
+  if (!catalog_.may_use_servers) {
+    std::vector<NodeId> peers;
+    for (const PeerView& peer : engine_.peers()) {
+      if (peer.is_local && peer.is_responsive && peer.protocol >= kDelegationProtocol) {
+        peers.push_back(peer.id);
+      }
+    }
+    delegate(std::move(command), std::move(peers), std::move(done));
+    return;
+  }
   // Fetch the peers' libraries first, so that the command sees any change that this node has
   // missed.
-  ask_all(
-      false, [this, held = std::move(command), finish = std::move(done)](bool has_enough) mutable {
-        if (has_enough && !catalog_.servers.empty()) {
-          run_command(held, std::move(finish));
-        } else {
-          finish({.reply = "a change of function libraries needs half of the datacenter's nodes"});
+  ask_all(false,
+          [this, held = std::move(command), finish = std::move(done)](bool has_enough) mutable {
+            if (has_enough && !catalog_.servers.empty()) {
+              run_command(held, std::move(finish));
+            } else {
+              finish({.reply = std::string(kTooFewNodesText)});
+            }
+          });
+}
+
+void ScriptExchange::delegate(std::string command, std::vector<NodeId> peers,
+                              OperationHandler done) {
+  if (peers.empty()) {
+    done({.reply = "this node's store is down, and " + std::string(kTooFewNodesText)});
+    return;
+  }
+  const NodeId peer = peers.back();
+  peers.pop_back();
+  const std::string request = encode(ScriptUpdate{.delegated = command});
+  Network::ReplyHandler on_reply =
+      [this, held = std::move(command), others = std::move(peers),
+       finish = std::move(done)](std::optional<std::string_view> payload) mutable {
+        if (payload && payload->empty()) {
+          delegate(std::move(held), std::move(others), std::move(finish));
+          return;
         }
+        ScriptUpdate reply;
+        if (!payload || !decode(*payload, reply) || !reply.delegated || reply.delegated->empty()) {
+          finish({.outcome = Outcome::Unknown});
+          return;
+        }
+        catalog_.libraries.merge(reply.libraries);
+        finish({Outcome::Done, std::move(*reply.delegated)});
+      };
+  if (!network_.send(peer, kScriptUpdateType, request, kDelegationTimeout, on_reply)) {
+    on_reply(std::string_view());
+  }
+}
+
+void ScriptExchange::serve_delegated(std::string command, Responder respond) {
+  // The command runs on the connection that carries the node's own writes, so it must be checked.
+  std::vector<std::string_view> words;
+  const redis::Command* const known =
+      resp::split_words(command, words) && !words.empty() ? redis::resolve(words).command : nullptr;
+  if (known == nullptr || !changes_libraries(*known) || !catalog_.may_use_servers) {
+    respond({});
+    return;
+  }
+  execute(
+      std::move(command), [this, finish = std::move(respond)](OperationResult&& result) mutable {
+        const ScriptUpdate reply{.libraries = catalog_.libraries.all(),
+                                 .delegated = result.outcome == Outcome::Done ? result.reply : ""};
+        finish(result.outcome == Outcome::NotExecuted ? std::string() : encode(reply));
       });
 }
 

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "ring/engine/engine.h"
 #include "ring/engine/state/join.h"
@@ -37,7 +38,8 @@ class ScriptExchange {
   void on_request(std::string_view payload, Responder respond);
   /// Runs FUNCTION LOAD, DELETE, FLUSH or RESTORE, and copies the change to the other nodes. `done`
   /// runs once all responsive nodes have answered. The change counts as successful if at least half
-  /// of this datacenter's nodes, including this node, have stored it.
+  /// of this datacenter's nodes, including the one that ran it, have stored it. If this node's
+  /// store is down, another node of the datacenter runs the command.
   void execute(std::string command, OperationHandler done);
 
  private:
@@ -62,6 +64,9 @@ class ScriptExchange {
   void ask(NodeId peer, bool wants_storing, StepDone done);
   void ask_all(bool wants_storing, StepDone done);
   void install(StepDone done);
+  /// Asks the last of `peers` to run `command`, and the others in turn while they refuse.
+  void delegate(std::string command, std::vector<NodeId> peers, OperationHandler done);
+  void serve_delegated(std::string command, Responder respond);
   void run_command(std::string_view command, OperationHandler done);
 
   ScriptCatalog& catalog_;

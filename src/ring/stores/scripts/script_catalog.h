@@ -20,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -98,10 +99,14 @@ struct ScriptUpdate {
   std::vector<Library> libraries{};
   /// The bodies of scripts that the receiver may lack. A reply has none.
   std::vector<std::string> scripts{};
+  /// In a request, a FUNCTION command that the receiver should run, because the sender's store is
+  /// down. In the reply, the command's reply, which is empty if the outcome is unknown. It needs
+  /// peer protocol 8.
+  std::optional<std::string> delegated{};
 
   static auto fields(auto& self) {
     return std::tie(self.cache_id, self.has_overflowed, self.is_stored, self.libraries_hash,
-                    self.libraries, self.scripts);
+                    self.libraries, self.scripts, self.delegated);
   }
 };
 
