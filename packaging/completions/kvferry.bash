@@ -31,9 +31,10 @@ _kvferry() {
     ring:backup) options='--force' ;;
     ring:restore) options='--replace --check' ;;
     ring:status) options='--json --wait' ;;
-    ring:repair | ring:scrub | ring:leave | ring:join) options='--no-wait' ;;
+    ring:repair | ring:scrub | ring:join) options='--no-wait' ;;
     ring:force) options='--check --no-wait' ;;
-    ring:add | ring:remove | ring:failover) options='--force --no-wait' ;;
+    ring:add | ring:remove | ring:leave) options='--split --force --no-wait' ;;
+    ring:failover) options='--force --no-wait' ;;
     ring:*) options='--add --remove' ;;
     reload:* | upgrade:*) options='' ;;
     *)

@@ -35,8 +35,9 @@ _kvferry_ring() {
       ;;
     status) _arguments $console '--json[print JSON]' '--wait[wait for a healthy ring]:seconds:' '*:address:' ;;
     force) _arguments $console '--check[only say what it would do]' '--no-wait[return without showing progress]' '*:address:' ;;
-    repair|scrub|leave|join) _arguments $console '--no-wait[return without showing progress]' '*:address:' ;;
-    add|remove|failover) _arguments $console '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
+    repair|scrub|join) _arguments $console '--no-wait[return without showing progress]' '*:address:' ;;
+    add|remove|leave) _arguments $console '--split[split a range even if requests then fail]' '--force[skip all checks]' '--no-wait[return without showing progress]' '*:address:' ;;
+    failover) _arguments $console '--force[go on without the unreachable nodes]' '--no-wait[return without showing progress]' '*:address:' ;;
     *) _arguments '*--add[add a node]:seed:' '*--remove[remove a node]:node:' '*:file:_files' ;;
   esac
 }

@@ -50,11 +50,11 @@ class GrowingRing(TrialRing):
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    def grow(self, place: str) -> str:
+    def grow(self, place: str, *options) -> str:
         """Returns the output of `ring add`."""
         node, = self.plan([place])
         self.start(node)
-        output = self.operate(self.nodes[0], "add", node.peer_host)
+        output = self.operate(self.nodes[0], "add", *options, node.peer_host)
         self._publish_seeds()
         return output
 

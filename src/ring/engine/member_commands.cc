@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "ring/engine/node.h"
@@ -209,7 +211,22 @@ base::Result<void> amend_roster(Node& node, const Change& change) {
   return {};
 }
 
-base::Result<void> remove_member(Node& node, const std::string& name, bool is_forced) {
+/// Refuses the layout `next` if it splits a range, and so breaks requests that clients are sending.
+/// `verb` names the command with which an operator can insist.
+base::Result<void> check_split(const Node& node,
+                               const base::Result<std::shared_ptr<const Layout>>& next,
+                               std::string_view verb) {
+  const std::string cause =
+      next ? node.host.obstacle_of_split(node.context.layout().ring(), (*next)->ring()) : "";
+  if (cause.empty()) {
+    return {};
+  }
+  return refused_change(cause + ". `kvferry ring " + std::string(verb) +
+                        " --split` goes ahead regardless");
+}
+
+base::Result<void> remove_member(Node& node, const OperatorCommand& command) {
+  const std::string& name = command.node;
   const auto is_named = [&](const auto& one) {
     return !name.empty() && (one.second.name == name || one.second.address == name);
   };
@@ -226,13 +243,21 @@ base::Result<void> remove_member(Node& node, const std::string& name, bool is_fo
   if (member->second.entry.member_state == MemberState::Left) {
     return {};
   }
+  if (command.checks_split()) {
+    if (auto checked =
+            check_split(node, node.context.roster.lay_out_without(member->first), "remove");
+        !checked) {
+      return checked;
+    }
+  }
   return request_change(node, {.kind = Change::Kind::Remove,
                                .entry = member->second.entry,
                                .is_commanded = true,
-                               .is_forced = is_forced});
+                               .is_forced = command.kind == OperatorCommand::Kind::ForcedRemove});
 }
 
-base::Result<void> plan_departure(Node& node, bool is_forced) {
+base::Result<void> plan_departure(Node& node, const OperatorCommand& command) {
+  const bool is_forced = command.kind == OperatorCommand::Kind::ForcedLeave;
   const Change change{.kind = Change::Kind::Leave, .entry = node.context.roster.own().entry};
   if (change.entry.member_state != MemberState::Member) {
     return {};
@@ -244,13 +269,17 @@ base::Result<void> plan_departure(Node& node, bool is_forced) {
   if (checked && !is_forced) {
     checked = check_room_of_heirs(node.context, node.context.self(), "leave");
   }
+  if (checked && command.checks_split()) {
+    checked = check_split(node, node.context.roster.lay_out_without(node.context.self()), "leave");
+  }
   if (checked) {
     node.departure.plan(is_forced);
   }
   return checked;
 }
 
-base::Result<void> add_member(Node& node, const ring::RingNode& seed, bool is_forced) {
+base::Result<void> add_member(Node& node, const OperatorCommand& command) {
+  const ring::RingNode& seed = command.seed;
   if (seed.tokens.empty() || seed.name.empty() || seed.name.size() > kAddressBytesMax) {
     return refused_change("the seed must have the form host:port:rack:datacenter:token");
   }
@@ -262,11 +291,19 @@ base::Result<void> add_member(Node& node, const ring::RingNode& seed, bool is_fo
   if (id_of(seed) == node.context.self()) {
     return refused_change("the seed has the rack and tokens of this node itself");
   }
-  return node.context.members.request({.kind = Change::Kind::Add,
-                                       .entry = entry_of(seed),
-                                       .address = seed.name,
-                                       .is_commanded = true,
-                                       .is_forced = is_forced});
+  if (command.checks_split()) {
+    if (auto checked = check_split(node, node.context.roster.lay_out_with(entry_of(seed)), "add");
+        !checked) {
+      return checked;
+    }
+  }
+  return node.context.members.request(
+      {.kind = Change::Kind::Add,
+       .entry = entry_of(seed),
+       .address = seed.name,
+       .is_commanded = true,
+       .is_forced = command.kind == OperatorCommand::Kind::ForcedAdd,
+       .may_split = true});
 }
 
 }  // namespace
@@ -317,7 +354,9 @@ std::string delay_of_addition(const Node& node, const Change& change) {
              "tokens, or first bring that member back or remove it";
     }
   }
-  return {};
+  const base::Result<void> checked =
+      change.may_split ? base::Result<void>() : check_split(node, layout, "add");
+  return checked ? "" : checked.error().text();
 }
 
 base::Result<void> request_change(Node& node, const Change& change) {
@@ -340,7 +379,7 @@ base::Result<void> change_members(Node& node, const OperatorCommand& command) {
     return node.context.members.ask_to_join();
   }
   if (command.kind == Kind::Leave || command.kind == Kind::ForcedLeave) {
-    return plan_departure(node, command.kind == Kind::ForcedLeave);
+    return plan_departure(node, command);
   }
   if (command.kind == Kind::Join) {
     node.departure.cancel();
@@ -355,9 +394,9 @@ base::Result<void> change_members(Node& node, const OperatorCommand& command) {
     return refused_change("this node is not a member; run the command on one that is");
   }
   if (command.kind == Kind::Add || command.kind == Kind::ForcedAdd) {
-    return add_member(node, command.seed, command.kind == Kind::ForcedAdd);
+    return add_member(node, command);
   }
-  return remove_member(node, command.node, command.kind == Kind::ForcedRemove);
+  return remove_member(node, command);
 }
 
 }  // namespace kvferry::convergence

@@ -37,7 +37,8 @@ namespace kvferry::convergence {
 
 Node::Node(const EngineDependencies& dependencies, const Ports& ports, Settings settings,
            const RingDescription& ring)
-    : context(dependencies, {*this, ports.members_host, *this, status_exchange, ports.handler},
+    : host(dependencies.host),
+      context(dependencies, {*this, ports.members_host, *this, status_exchange, ports.handler},
               std::move(settings), ring),
       failover(context, directory, fence, anti_entropy,
                hash_bytes(encode(ring.buckets_hash), context.placement_hash)),

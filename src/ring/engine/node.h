@@ -89,6 +89,7 @@ struct Node final : private JobRunner,
 
   // Each of the following parts refers directly only to the parts declared before it. A part
   // reaches a later part only through an interface in a ports.h.
+  EngineHost& host;
   NodeContext context;
   Phases phases{context, context.members, context.state, context.peers};
   StatusExchange status_exchange{context, phases, *this};

@@ -34,6 +34,9 @@ struct Change {
   /// Whether the host at `address`, which takes over an existing member's place, has the same
   /// store, with its data, as that member's former host.
   bool brings_store = false;
+  /// Whether the change has already been checked for requests that a split range would break, or an
+  /// operator has waived that check.
+  bool may_split = false;
 
   friend bool operator==(const Change&, const Change&) = default;
 };

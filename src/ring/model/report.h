@@ -473,6 +473,13 @@ struct OperatorCommand {
   std::string node{};
   /// If `node` is a seed, this is its parsed form. `seed.name` holds the node's address.
   ring::RingNode seed{};
+  /// The change may split a range even if requests that clients are sending then fail. The forced
+  /// kinds of command imply this.
+  bool allows_split = false;
+
+  bool checks_split() const noexcept {
+    return !allows_split && (kind == Kind::Add || kind == Kind::Leave || kind == Kind::Remove);
+  }
 };
 
 }  // namespace kvferry::convergence

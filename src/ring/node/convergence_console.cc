@@ -86,7 +86,8 @@ http::Response answer_command(ConvergenceControl* control, const OperatorCommand
 }
 
 http::Response answer_route(ConvergenceControl* control, const CommandRoute& route,
-                            std::string_view path) {
+                            const http::Request& request) {
+  const std::string_view path = request.path;
   std::string operand =
       http::percent_decoded(path.substr(std::min(path.size(), route.path.size()))).value_or("");
   if (operand.empty() && !route.operand.empty()) {
@@ -94,7 +95,9 @@ http::Response answer_route(ConvergenceControl* control, const CommandRoute& rou
             .body = fmt::format("use {}{} in /convergence, percent-encoded if necessary\n",
                                 route.path, route.operand)};
   }
-  OperatorCommand command{.kind = route.kind, .node = std::move(operand)};
+  OperatorCommand command{.kind = route.kind,
+                          .node = std::move(operand),
+                          .allows_split = http::query_value(request.query, "split") == "yes"};
   if (route.operand == kSeedOperand) {
     const base::Result<Seed> seed = parse_seed(command.node);
     if (!seed) {
@@ -137,7 +140,7 @@ void add_convergence_routes(admin::AdminServer& server, ConvergenceControl* cont
     server.add_action(
         std::string(route.path),
         [control, &route](const http::Request& request) {
-          return answer_route(control, route, request.path);
+          return answer_route(control, route, request);
         },
         std::string(route.help));
   }
@@ -158,7 +161,8 @@ std::string path_of(const OperatorCommand& command) {
   }
   const auto* const route = std::ranges::find(kCommandRoutes, command.kind, &CommandRoute::kind);
   KVF_CHECK(route != kCommandRoutes.end());
-  return std::string(route->path) + percent_encoded(command.node);
+  return std::string(route->path) + percent_encoded(command.node) +
+         (command.allows_split ? "?split=yes" : "");
 }
 
 }  // namespace kvferry::ring

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <span>
 #include <string>
 #include <utility>
@@ -358,6 +359,7 @@ void Coordinator::send_by_keys(Call& call, const Request& request,
       compare_with_shadow(request.args[key.index], key_owners_.back());
     }
   }
+  note_split_risk(request);
   const KeyOwners first = key_owners_.front();
   if (std::ranges::all_of(key_owners_,
                           [&](const KeyOwners& key_owners) { return key_owners == first; })) {
@@ -378,6 +380,30 @@ void Coordinator::send_by_keys(Call& call, const Request& request,
   } else {
     refuse_apart(call, request, engine_ != nullptr);
   }
+}
+
+/// Samples a request whose keys (in keys_) must stay in one range.
+void Coordinator::note_split_risk(const Request& request) {
+  const bool is_sort = request.command.key_rule == redis::KeyRule::Sort;
+  if (engine_ == nullptr || (key_owners_.size() < 2 && !is_sort) || fanout::is_divisible(request)) {
+    return;
+  }
+  const base::SteadyTime now = std::chrono::steady_clock::now();
+  if (is_sort) {
+    const redis::SortPatterns patterns = redis::find_sort_patterns(request.args);
+    if (patterns.has_by || patterns.has_get) {
+      engine_->split_samples().note_all_keys(now);
+    }
+  }
+  std::array<std::string_view, convergence::kSampledKeysMax> keys;
+  const std::size_t count = std::min(keys.size(), keys_.all().size());
+  for (std::size_t i = 0; i < count; ++i) {
+    keys.at(i) = request.args[keys_.all()[i].index];
+  }
+  using Kind = convergence::SplitSample::Kind;
+  const bool is_script = request.command.key_rule == redis::KeyRule::Script;
+  engine_->split_samples().note(is_script ? Kind::Script : Kind::MultiKey, ring(),
+                                std::span(keys).first(count), now);
 }
 
 /// Sends a command as one request although its keys (in key_owners_) belong to different bucket

@@ -79,8 +79,9 @@ class EnginePath final : private call::ReplySink {
   /// The two note_* functions update the node's catalog of scripts for an EVAL or SCRIPT command
   /// that bypasses the replication engine.
   void note_script_command(const redis::Request& request);
-  bool is_store_ready() const noexcept { return routing_.is_store_ready; }
   void note_unversioned_script(const redis::Request& request);
+  SplitSamples& split_samples() const noexcept { return hub_.split_samples(); }
+  bool is_store_ready() const noexcept { return routing_.is_store_ready; }
 
   /// Returns whether the settings of the bucket type `bucket` allow its keys to use a replicated
   /// log, whether or not the ring has logs yet. `bucket` is null for keys without a bucket type.

@@ -97,6 +97,10 @@ void EngineRunner::on_request(MessageType type, std::string_view payload, Respon
     scripts_.on_request(payload, std::move(respond));
     return;
   }
+  if (type == kSplitSurveyType) {
+    splits_.on_request(std::move(respond));
+    return;
+  }
   engine_.on_request(type, payload, std::move(respond));
   if (type == MessageType::Status) {
     // A peer's status message may come from a node that has just started. Send that node the Lua
@@ -106,6 +110,16 @@ void EngineRunner::on_request(MessageType type, std::string_view payload, Respon
     // keeps more log entries in memory, so that a follower can still catch up from them after a
     // long full resynchronization.
     engine_.set_kept_bytes_max(loop_.blocks().budget().limit_bytes() / kMemoryLimitPerTail);
+  }
+}
+
+void EngineRunner::command(const OperatorCommand& command,
+                           std::function<void(base::Result<void>)> done) {
+  if (command.checks_split()) {
+    splits_.refresh(
+        [this, command, finish = std::move(done)] { finish(engine_.command(command)); });
+  } else {
+    done(engine_.command(command));
   }
 }
 

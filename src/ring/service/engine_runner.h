@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,6 +17,7 @@
 #include "ring/service/loop_environment.h"
 #include "ring/service/peer_network.h"
 #include "ring/service/script_exchange.h"
+#include "ring/service/split_survey.h"
 #include "ring/stores/node_store.h"
 
 namespace kvferry::convergence {
@@ -52,11 +54,13 @@ class EngineRunner final : private EngineHost {
   Engine& engine() noexcept { return engine_; }
   LoopEnvironment& environment() noexcept { return environment_; }
   ring::PeerService& peer_port() noexcept { return peer_port_; }
-  /// run_keyless() and on_request() forward to the Engine's functions of the same names, with two
-  /// exceptions that go to the ScriptExchange instead: the messages that copy scripts between
-  /// nodes, and FUNCTION commands, which arrive as keyless operations of the kind Update.
+  /// run_keyless() and on_request() forward to the Engine's functions of the same names, except for
+  /// the messages of the ScriptExchange and the SplitSurvey. FUNCTION commands, which arrive as
+  /// keyless operations of the kind Update, go to the ScriptExchange too.
   void run_keyless(Operation operation, OperationHandler done);
   void on_request(MessageType type, std::string_view payload, Responder respond);
+  /// Runs Engine::command(), after a SplitSurvey if the command may split a range.
+  void command(const OperatorCommand& command, std::function<void(base::Result<void>)> done);
   /// Applies a new plan to the engine: the ring, the peers, and whether the store is suspended.
   void follow(const EnginePlan& plan);
   void relocate(const StorePlace& place) {
@@ -72,6 +76,9 @@ class EngineRunner final : private EngineHost {
 
  private:
   void on_routing(const Routing& routing) override;
+  std::string obstacle_of_split(const ring::Ring& present, const ring::Ring& next) override {
+    return splits_.obstacle(present, next);
+  }
   void check_drained();
 
   Hub& hub_;
@@ -82,6 +89,7 @@ class EngineRunner final : private EngineHost {
   PeerNetwork network_;
   Engine engine_;
   ScriptExchange scripts_{hub_.scripts(), engine_, environment_, network_};
+  SplitSurvey splits_{hub_.split_samples(), engine_, environment_, network_};
   net::Timer drain_timer_{net::Timer::Callback::to<&EngineRunner::check_drained>(this)};
   /// When to stop waiting for the leadership transfers. Set from drain() until resume().
   std::optional<base::SteadyTime> drain_deadline_;

@@ -6,6 +6,8 @@
 
 namespace kvferry::convergence {
 
+static_assert(kSplitSurveyTimeout < kEngineAnswerTimeMax);
+
 void Hub::set_runner(EngineRunner* runner, std::shared_ptr<net::Mailbox> mailbox) {
   runner_ = runner;
   const std::scoped_lock lock(mutex_);
@@ -39,12 +41,16 @@ void Hub::publish(const Routing& routing) {
 }
 
 template <typename Answer>
-std::optional<Answer> Hub::ask(std::function<Answer(Engine&)> question) {
+std::optional<Answer> Hub::ask(
+    std::function<void(EngineRunner&, std::function<void(Answer)>)> question) {
   const auto promise = std::make_shared<std::promise<std::optional<Answer>>>();
   std::future<std::optional<Answer>> answer = promise->get_future();
   const bool is_posted = post([promise, question = std::move(question)](EngineRunner* runner) {
-    promise->set_value(runner == nullptr ? std::nullopt
-                                         : std::optional<Answer>(question(runner->engine())));
+    if (runner == nullptr) {
+      promise->set_value(std::nullopt);
+    } else {
+      question(*runner, [promise](Answer given) { promise->set_value(std::move(given)); });
+    }
   });
   if (!is_posted || answer.wait_for(kEngineAnswerTimeMax) != std::future_status::ready) {
     return std::nullopt;
@@ -53,7 +59,8 @@ std::optional<Answer> Hub::ask(std::function<Answer(Engine&)> question) {
 }
 
 Report Hub::report() {
-  std::optional<Report> fresh = ask<Report>([](const Engine& engine) { return engine.report(); });
+  std::optional<Report> fresh = ask<Report>(
+      [](EngineRunner& runner, const auto& answer) { answer(runner.engine().report()); });
   const std::scoped_lock lock(mutex_);
   if (fresh) {
     last_report_ = std::move(*fresh);
@@ -62,8 +69,8 @@ Report Hub::report() {
 }
 
 base::Result<void> Hub::command(const OperatorCommand& command) {
-  auto result =
-      ask<base::Result<void>>([command](Engine& engine) { return engine.command(command); });
+  auto result = ask<base::Result<void>>(
+      [command](EngineRunner& runner, auto answer) { runner.command(command, std::move(answer)); });
   if (!result) {
     return base::Error(base::ErrorCode::Exhausted,
                        "the node is starting, stopping or overloaded, and has not confirmed the "

@@ -18,6 +18,7 @@
 #include "core/base/result.h"
 #include "core/net/mailbox.h"
 #include "ring/engine/engine.h"
+#include "ring/service/split_samples.h"
 #include "ring/stores/scripts/script_catalog.h"
 
 namespace kvferry::convergence {
@@ -45,6 +46,7 @@ class Hub : public std::enable_shared_from_this<Hub> {
   /// Returns the queues of writes that peers have missed. Only the first worker may use the queues.
   HintQueues& hints() const noexcept { return *hints_; }
   ScriptCatalog& scripts() noexcept { return scripts_; }
+  SplitSamples& split_samples() noexcept { return split_samples_; }
 
   /// Registers the running engine and its thread's mailbox. The first worker calls this function
   /// when the engine starts, and again with null arguments when the engine stops.
@@ -77,11 +79,13 @@ class Hub : public std::enable_shared_from_this<Hub> {
 
  private:
   template <typename Answer>
-  std::optional<Answer> ask(std::function<Answer(Engine&)> question);
+  std::optional<Answer> ask(
+      std::function<void(EngineRunner&, std::function<void(Answer)>)> question);
 
   base::Log& log_;
   std::unique_ptr<HintQueues> hints_;
   ScriptCatalog scripts_;
+  SplitSamples split_samples_;
   std::atomic<std::size_t> busy_workers_;
   std::atomic<std::size_t> serving_workers_;
   std::atomic<bool> is_drained_{false};

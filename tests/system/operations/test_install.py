@@ -140,7 +140,7 @@ def test_bash_completes_every_subcommand_and_option(prefix):
     for command in ("mcrouter", "memcached"):
         assert offered(command, "-") <= long_options(run(command, "--help").stdout)
     contexts = [[], *([command] for command in subcommands()), ["ring", "init"], ["ring", "status"], ["ring", "join"],
-                ["ring", "restore"], ["ring", "failover"], ["pool", "resize"]]
+                ["ring", "restore"], ["ring", "add"], ["pool", "resize"]]
     assert documented_words() <= {word for context in contexts for start in ("", "-") for word in offered(*context, start)}
 
 

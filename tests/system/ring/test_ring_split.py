@@ -1,13 +1,15 @@
 """What operators and clients see when the keys of a rack are divided among several nodes."""
 
 import re
+import shutil
 
 import pytest
 
+from support.converging_ring import PATIENCE_SECONDS
 from support.growing_ring import GrowingRing
 from support.kvferry import run
 from support.redis import ReplyError, request, value_of
-from support.trial_ring import THREE_HOSTS, numbered
+from support.trial_ring import CONSOLE_PORT, THREE_HOSTS, numbered
 
 WARNING = re.compile("warning: .*transactions, scripts.*job queues.*keyspace events")
 
@@ -56,7 +58,7 @@ def fixture_split(tmp_path_factory, io):
             blocked.send(request("BRPOP", *numbered("queue", 20), 0))
             by_prefix.command("PSUBSCRIBE", "__key*")
             by_star.command("PSUBSCRIBE", "*")
-            seen = {"add": ring.grow("a:dc1"), "pop": value_of(blocked.receive_reply())}
+            seen = {"add": ring.grow("a:dc1", "--split"), "pop": value_of(blocked.receive_reply())}
             ring.wait_equal()
             ring.write(first, numbered("marker", 20))
             seen["events"] = events_before_marker(by_prefix) + events_before_marker(by_star)
@@ -98,3 +100,72 @@ def test_a_node_with_several_tokens_joins_by_its_host_and_leave_shows_the_shares
         table = ring.shrink(ring.nodes[3]).split("leave:")[0]
         assert re.findall(r"33.3 % +([\d.]+) %", table) == ["33.3", "66.7", "0.0"]
         assert ring.read(ring.nodes[-1], values) == values
+
+
+def send_to(ring, node, *commands):
+    with ring.client(node) as client:
+        for command in commands:
+            assert not isinstance(client.value(*command), ReplyError), command
+
+
+def transaction(keys) -> list:
+    return [("MULTI",), *(("INCR", key) for key in keys), ("EXEC",)]
+
+
+def refusal(node, verb: str, *words) -> str:
+    done = run("ring", verb, "%s:%d" % (node.local_host, CONSOLE_PORT), *words, seconds=PATIENCE_SECONDS)
+    assert done.returncode == 1 and "ring %s --split" % verb in done.stderr and "hash tag" in done.stderr, done
+    assert "secret" not in done.stderr and "--force" not in done.stderr
+    return done.stderr
+
+
+def test_no_addition_splits_requests_that_any_node_has_served_unless_the_operator_insists(tmp_path, io):
+    keys = list(numbered("secret", 20))
+    requests = {"transactions": transaction(keys), "scripts": [("EVAL", "return 1", len(keys), *keys)],
+                "blocking commands": [("BLPOP", *numbered("secret list", 20), 0.01)],
+                "multi-key commands": [("SUNION", *numbered("secret set", 20))], "SORT": [("SORT", "list", "BY", "secret:*")]}
+    with GrowingRing(tmp_path, io, "redis") as ring:
+        members = list(ring.start_all().nodes)
+        new, = ring.plan(["a:dc1"])
+        ring.start(new)
+        for number, (kind, commands) in enumerate(requests.items()):
+            send_to(ring, members[(number + 1) % 3], *commands)
+            text = refusal(members[0], "add", new.peer_host)
+            assert [each in text for each in requests] == [at <= number for at in range(len(requests))], (kind, text)
+
+        for node in members:
+            shutil.copy(new.home / "seeds", node.home / "seeds.new").rename(node.home / "seeds")
+        for node in members:
+            ring.wait(lambda node=node: "ring add --split" in str(ring.report(node)["notices"]), "discovery holds the node back")
+        send_to(ring, members[0], *transaction(keys))
+
+        assert "lost" not in ring.operate(members[0], "add", "--split", new.peer_host)
+        assert len(ring.wait_healthy().report(members[0])["ranges"]) == 2
+
+
+def test_requests_that_survive_a_change_do_not_stop_it(tmp_path, io):
+    untagged, tagged = numbered("key", 20), list(numbered("{tag}", 20))
+    with GrowingRing(tmp_path, io, "memory") as ring:
+        first = ring.start_all().nodes[0]
+        ring.write(first, untagged)
+        send_to(ring, first, ("MGET", *untagged), ("DEL", *untagged), *transaction(tagged), *transaction(["alone"]),
+                ("EVAL", "return 1", len(tagged), *tagged))
+        ring.grow("a:dc1")
+
+        def is_served(pair) -> bool:
+            return not isinstance(ring.ask(first, "EVAL", "return 1", 2, *pair), ReplyError)
+
+        assert 0 < sum(map(is_served, zip(untagged, numbered("other", 20)))) < 20
+        ring.grow("d:dc1")
+        ring.shrink(ring.nodes[3])
+
+
+@pytest.mark.slow
+def test_a_node_with_several_tokens_does_not_leave_if_its_heirs_would_split_a_request(tmp_path, io):
+    with GrowingRing(tmp_path, io, "memory", (*THREE_HOSTS, "a:dc1")) as ring:
+        ring.start_all().grow("a:dc1")
+        with ring.client(ring.nodes[0]) as client:
+            for pair in zip(numbered("secret", 500), numbered("other", 500)):
+                client.value("EVAL", "return 1", 2, *pair)
+        assert "scripts" in refusal(ring.nodes[-1], "leave")
+        ring.operate(ring.nodes[-1], "leave", "--split")

@@ -100,6 +100,11 @@ struct Routing {
 class EngineHost {
  public:
   virtual void on_routing(const Routing& routing) = 0;
+  /// Returns why the ring should keep its `present` ranges instead of those of `next`, or an empty
+  /// string. Only the host sees which requests the clients send.
+  virtual std::string obstacle_of_split(const ring::Ring& /*present*/, const ring::Ring& /*next*/) {
+    return {};
+  }
 
  protected:
   ~EngineHost() = default;

@@ -32,6 +32,9 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
   if (needs_all_keys && context_.host.coordinator().ring().group_count() != 1) {
     return "ERR kvferry: a transaction sees the keys of one node; send this command outside it";
   }
+  if (needs_all_keys) {
+    context_.hub.split_samples().note_all_keys(context_.loop.now());
+  }
   place.is_sole_server = needs_all_keys || id == Id::Info || runs_after_commit(request.command);
   if (keys_.empty() || runs_after_commit(request.command)) {
     return {};

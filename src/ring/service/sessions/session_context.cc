@@ -42,6 +42,8 @@ void SessionContext::send(call::Call& call, const LogRequest& request,
     RequestBatcher::Options options{.traits = examine(kept).value_or(RequestTraits{})};
     const std::string_view error = place(kept.keys, requester, options.traits.is_read, options);
     if (error.empty()) {
+      hub.split_samples().note(SplitSample::Kind::Transaction, host.coordinator().ring(), kept.keys,
+                               loop.now());
       batcher.add(call, kept, options);
     } else {
       ring::reject_redis(call, error);

@@ -69,6 +69,9 @@ class BlockedCommand : public std::enable_shared_from_this<BlockedCommand> {
               error.empty() ? std::string(form_.error) : '-' + std::string(error) + "\r\n"});
       return;
     }
+    context_.hub.split_samples().note(SplitSample::Kind::Blocking,
+                                      context_.host.coordinator().ring(), names_,
+                                      context_.loop.now());
     if (form_.timeout && *form_.timeout < kBlockingTimeMax) {
       context_.loop.timers().arm(timer_, context_.loop.now() + *form_.timeout);
     }

@@ -207,7 +207,9 @@ class NodeSession {
     if (!seed) {
       return seed.error();
     }
-    return OperatorCommand{.kind = command.kind, .node = *line, .seed = ring::node_of(*seed)};
+    command.node = *line;
+    command.seed = ring::node_of(*seed);
+    return command;
   }
 
   int run_command(const OperatorCommand& command, const convergence::Report& before) {
@@ -329,7 +331,8 @@ bool is_ring_operator_command(const std::vector<std::string>& arguments) {
     const std::string& word = arguments[i];
     if (word == "--token-file" || word == "--cacert") {
       ++i;
-    } else if (word != "--json" && word != "--no-wait" && word != "--force" && word != "--check") {
+    } else if (word != "--json" && word != "--no-wait" && word != "--force" && word != "--check" &&
+               word != "--split") {
       return is_node_address(word);
     }
   }
@@ -364,6 +367,10 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   if (verb->forced) {
     command.options.push_back({"--force", &is_forced});
   }
+  bool allows_split = false;
+  if (verb->kind && OperatorCommand{.kind = *verb->kind}.checks_split()) {
+    command.options.push_back({"--split", &allows_split});
+  }
   std::vector<std::string> operands;
   if (const std::optional<int> status = command.parse(std::span(arguments).subspan(1), operands)) {
     return *status;
@@ -378,6 +385,9 @@ int run_ring_operator_command(const std::vector<std::string>& arguments) {
   }
   if (const auto read = read_node_operands(*verb, is_forced, operands, request); !read) {
     return command.refuse(read.error().text());
+  }
+  if (request.command) {
+    request.command->allows_split = allows_split;
   }
   const auto credentials = flags.read();
   if (!credentials) {
