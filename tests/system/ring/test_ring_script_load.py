@@ -41,8 +41,8 @@ def test_other_replicas_serve_all_commands_without_keys_and_the_returning_server
             assert client.value("FUNCTION", "LIST") == []
             assert client.value("FUNCTION", "RESTORE", dump) == b"OK"
             assert client.value("FCALL", "app", 1, "key") == 3
-            for words in ("FUNCTION STATS", "SCRIPT FLUSH", "SCRIPT EXISTS 0", "MODULE LIST", "MEMORY PURGE", "LASTSAVE", "LOLWUT",
-                          "DBSIZE", "RANDOMKEY", "TIME"):
+            for words in ("FUNCTION STATS", "SCRIPT FLUSH", "SCRIPT EXISTS 0", "MODULE LIST", "MEMORY PURGE", "LASTSAVE",
+                          "LOLWUT", "DBSIZE", "RANDOMKEY", "TIME"):
                 assert not isinstance(client.value(*words.split()), ReplyError), words
             assert all(str(client.value(kind, "KILL")).startswith("NOTBUSY") for kind in ("SCRIPT", "FUNCTION"))
             client.command("HELLO", 3)

@@ -1,5 +1,6 @@
 """What operators and clients see when the keys of a rack are divided among several nodes."""
 
+import itertools
 import re
 import shutil
 
@@ -165,7 +166,7 @@ def test_a_node_with_several_tokens_does_not_leave_if_its_heirs_would_split_a_re
     with GrowingRing(tmp_path, io, "memory", (*THREE_HOSTS, "a:dc1")) as ring:
         ring.start_all().grow("a:dc1")
         with ring.client(ring.nodes[0]) as client:
-            for pair in zip(numbered("secret", 500), numbered("other", 500)):
+            for pair in itertools.combinations(numbered("secret", 40), 2):
                 client.value("EVAL", "return 1", 2, *pair)
         assert "scripts" in refusal(ring.nodes[-1], "leave")
         ring.operate(ring.nodes[-1], "leave", "--split")
