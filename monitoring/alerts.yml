@@ -489,7 +489,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Ring node {{ $labels.instance }} found replicas that differ at the same version.
-          description: Find what writes to a store directly, and run `kvferry ring scrub`.
+          description: Unless a server with streams has restarted, find what writes to a store directly, and run `kvferry ring scrub`.
 
       - alert: KvferryRingConflicts
         expr: increase(kvferry_ring_conflicts_total[30m]) > 0
