@@ -74,7 +74,7 @@ def test_a_deposed_restarted_or_replaced_node_heals_while_short_lifetimes_are_re
         loads = [presence, limiter, large_window]
         with ring.slow_disks([slow]), visiting(ring, [(quick, load) for load in loads]):
             with frozen(ring, slow):
-                ring.wait(lambda: ring.report(quick)["ranges"][0]["leader"] not in (None, "", name_of(slow)), "another node leads")
+                ring.wait(lambda: ring.report(quick)["ranges"][0]["leader"] not in (None, "", name_of(slow)), "another leads")
             ring.wait_healthy()
 
             ring.shut_down(slow)
@@ -102,5 +102,5 @@ def test_no_write_fails_while_a_node_is_added_under_a_leader_with_a_slow_disk(tm
         slow, *quick = ring.start_all().wait_healthy().leader_first()
         counters = {"count:%d" % number: node for number, node in enumerate(quick * 12)}
         with ring.slow_disks([slow]), visiting(ring, [(node, counter(name)) for name, node in counters.items()]):
-            ring.wait(lambda: all(int(value or 0) > 2 for value in ring.read(quick[0], counters).values()), "each client has counted")
+            ring.wait(lambda: all(int(value or 0) > 2 for value in ring.read(quick[0], counters).values()), "all have counted")
             ring.grow("a:dc1")
