@@ -40,7 +40,7 @@ class PodWorker:
         self.resource = resource  # The kubelet keeps it current.
         self.pod = Pod(self._api.network, self.name, resource["spec"], self._api.get,
                        kubelet.images.get(resource["spec"]["containers"][0]["image"]))
-        self.is_ready, self._probes, self._restart_at = None, {}, {}
+        self.is_ready, self.pids, self._probes, self._restart_at = None, [], {}, {}
 
     def _start(self, container: Container):
         container.start()
@@ -63,7 +63,7 @@ class PodWorker:
 
     def _report(self, is_ready: bool):
         if is_ready != self.is_ready:
-            self.is_ready = is_ready
+            self.is_ready, self.pids = is_ready, self.pod.kvferry.pids()
             self._kubelet.note(f"{self.name} at {self.pod.address} is {'ready' if is_ready else 'not ready'}")
             self._api.call("PATCH", "Pod", self.name + "/status", {"status": {
                 "phase": "Running", "podIP": self.pod.address, "podIPs": [{"ip": each} for each in self.pod.network.addresses],
@@ -126,7 +126,7 @@ class Kubelet:
         assert not self._failures, "\n".join(self._failures)
 
     def pids(self) -> list:
-        return [worker.pod.kvferry.pid for worker in list(self.workers.values()) if worker.is_ready is not None]
+        return [pid for worker in list(self.workers.values()) for pid in worker.pids]
 
     def _start_thread(self, work):
         def run():

@@ -6,6 +6,7 @@ import http.client
 import os
 import shutil
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -58,6 +59,11 @@ class Container:
                                     self._folder, pod.binary, *command],
                                    self._folder / "log", {"PATH": "/usr/bin:/bin", **variables})
         self.pid = int(wait_for((self._folder / "pid").read_text, START_SECONDS, "the container has a process"))
+
+    def pids(self) -> list:
+        """Returns the ids of the container's first process and of its children, such as the managed server."""
+        children = subprocess.run(["pgrep", "-P", str(self.pid)], capture_output=True, text=True, check=False).stdout
+        return [self.pid, *map(int, children.split())]
 
     def send_signal(self, number: int):
         if self.process.is_alive():

@@ -180,8 +180,11 @@ def test_five_rollouts_under_a_job_queue_hold_no_write_and_lose_no_job(tmp_path,
     # RQ pops a job's id and then fetches the job, so it loses the job if any server closes the connection in between.
     with cluster.network.entered(), JobQueue("bullmq", tmp_path, url) as queue, writing(cluster) as timing:
         def submit():
+            began = time.monotonic()
             queue.submit(JOBS_PER_STEP)
             queue.wait_enqueued()
+            if refusals := [line for line in queue.outcomes()[-JOBS_PER_STEP:] if not line.startswith("acknowledged")]:
+                timing.object(f"a job was refused: {refusals[0]}", began)
 
         queue.start_worker()
         for rollout in range(1, ROLLOUTS + 1):
@@ -189,13 +192,14 @@ def test_five_rollouts_under_a_job_queue_hold_no_write_and_lose_no_job(tmp_path,
             addresses |= cluster.addresses()
             assert len(addresses) == len(PODS) * (rollout + 1), "each pod has restarted at a new address"
         drain(queue, missing_max=0)
-        assert len(queue.acknowledged()) == queue.submitted, "no job has been refused"
     assert f"maxmemory {1024 + 100 * ROLLOUTS}mb" in (tmp_path / "data-ring-0/server/server.conf").read_text()
     skip_if_undecided(timing)
 
 
 @pytest.mark.xdist_group("a pod is down")
-def test_a_rollout_waits_while_a_pod_is_down(tmp_path, cleanup):
+def test_a_rollout_waits_while_a_pod_is_down(tmp_path, cleanup, monkeypatch):
+    # redis-py would parse all of the system's authorities for each connection, and that time would count as the write's.
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
     cluster = Cluster(tmp_path, cleanup)
     cluster.roll_out(*EVERYTHING)
     addresses = cluster.addresses()
