@@ -1,5 +1,6 @@
 // Renewals of short lifetimes, on slow stores and between distant voters, cause no election and
-// leave a ring able to survive any one death. The rings have the real timeouts.
+// leave a ring able to survive any one death. The dead node then heals under that load. The rings
+// have the real timeouts.
 #include <algorithm>
 #include <cstdint>
 #include <iostream>
@@ -76,6 +77,7 @@ class LifetimesRun {
       watch_healthy_ring();
       kill_one();
       await_service();
+      await_healing();
       recover();
     }
     return run_.violation();
@@ -183,13 +185,24 @@ class LifetimesRun {
     });
   }
 
+  /// A fake store restates no value, so the returning node needs a fetch for nearly each batch.
+  void await_healing() {
+    simulation_.start_all();
+    simulation_.await("the healing under load", [this] {
+      return std::ranges::all_of(cluster_.members(), [this](const Machine* machine) {
+        return machine->process != nullptr &&
+               machine->engine()->report().condition == Condition::Serving &&
+               (machine == cluster_.leader() || is_current_follower(machine));
+      });
+    });
+  }
+
   void recover() {
     is_loaded_ = false;
     distance_ = {};
     for (Machine* const machine : cluster_.members()) {
       machine->server.fsync_time = {};
     }
-    simulation_.start_all();
     simulation_.settle();
   }
 
