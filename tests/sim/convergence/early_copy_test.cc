@@ -54,6 +54,18 @@ TEST_F(EarlyCopies, ANewcomerCopiesOnlyOnceItIsToBeAddedAndErasesIfItIsNot) {
   EXPECT_EQ(stage_.finish(), "");
 }
 
+TEST_F(EarlyCopies, ANewcomerSendsNoMoreStatusesThanAMember) {
+  stage_.run_for(Seconds(5));
+  std::size_t statuses = 0;
+  stage_.hook = [&](const Transmission& message) {
+    statuses += message.type == MessageType::Status ? 1 : 0;
+  };
+  stage_.run_for(Seconds(10));
+  stage_.hook = nullptr;
+  // Each of four nodes asks the three others once a second, and gets their replies.
+  EXPECT_LE(statuses, 4U * 3 * 2 * 11);
+}
+
 TEST_F(EarlyCopies, AKeyThatIsDeletedAfterTheCopyStaysDeleted) {
   hold_the_switch();
   ASSERT_TRUE(stage_.add(1, mate_));

@@ -82,11 +82,15 @@ Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
     return has_same_rules ? Compatibility::Compatible : Compatibility::OtherRules;
   }
   // The peer omits its LogStatus until it knows that this node supports logs, so send it a status.
-  if (!status.log && node_.status_schedule.is_sparse()) {
+  // A peer keeps nothing of a non-member's status, so such a node would ask again forever.
+  const std::optional<NodeStatus>& last = node_.peers.at(sender).status;
+  const bool is_futile = last && !last->log && node_.members.role() != members::Role::Member;
+  const bool asks_for_log = !status.log && !is_futile;
+  if (asks_for_log && node_.status_schedule.is_sparse()) {
     // Send the status only to this peer. This code runs for every new connection between two nodes,
     // so with a broadcast the number of messages would grow with the cube of the number of nodes.
     node_.environment.after(base::Millis(0), [this, sender] { status_sender_.exchange(sender); });
-  } else if (!status.log) {
+  } else if (asks_for_log) {
     node_.announce();
   }
   if (!has_same_rules && !failover_.tolerates(status)) {
