@@ -493,13 +493,14 @@ void Follower::begin_applying() {
 void Follower::step() {
   Journal& journal = context_.journal;
   if (heartbeat_) {
+    const Heartbeat& heartbeat = *heartbeat_;
     if (stage_ == Stage::Joining && journal.is_idle() && context_.now >= join_at_) {
-      join(*heartbeat_);
+      join(heartbeat);
     }
     if (stage_ != Stage::Joining) {
-      guard_.follow(*heartbeat_, is_in_step());
+      guard_.follow(heartbeat, is_in_step());
     }
-    step_copy(*heartbeat_);
+    step_copy(heartbeat);
   }
   note_commits();
   answer_own_clients();

@@ -244,9 +244,10 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
     }
   }
   // Any replica may lead the repair, and one of an earlier release would not see such a difference.
-  const bool wants_metadata = node_.peers.all_speak(kMetadataProtocol);
+  const std::optional<bool> wants_metadata =
+      node_.peers.all_speak(kMetadataProtocol) ? std::optional(true) : std::nullopt;
   for (auto& [peer, question] : questions) {
-    question.first.wants_metadata = wants_metadata ? std::optional(true) : std::nullopt;
+    question.first.wants_metadata = wants_metadata;
     node_.messenger.call(
         peer, question.first,
         [this, found, asked = question, step = compared->branch()](InspectReply* reply) {
