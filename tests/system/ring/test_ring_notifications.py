@@ -12,11 +12,12 @@ from support.ring_shapes import LAYOUTS, Shape, ShapedRing
 KEYS = ["online:%d" % number for number in range(100)]
 LIFETIME_MS = 1500
 BURST_KEYS = 5000
+FSYNC_MS = 240
 
 
 @contextlib.contextmanager
-def notifying_ring(folder, layout="one_range"):
-    with ShapedRing(folder, Shape("managed", layout), workers=2) as ring:
+def notifying_ring(folder, layout="one_range", **options):
+    with ShapedRing(folder, Shape("managed", layout), workers=2, **options) as ring:
         for node in ring.nodes:
             node.edit("  managed:", '  managed_config: ["notify-keyspace-events KEA"]\n  managed:')
         yield ring.start_all()
@@ -115,3 +116,21 @@ def test_no_waiting_event_follows_the_end_of_its_subscription(ring):
             pass
         assert store.value("PUBLISH", "__keyevent@0__:last", "marker") == 1
         assert events_until(subscriber, b"marker") == []
+
+
+def test_a_renewal_that_arrives_after_the_expiry_announces_no_end(tmp_path):
+    """The leader's slow disk delays each renewal beyond the key's expiry, so the entry brings the value back."""
+    with notifying_ring(tmp_path, fsync_ms=FSYNC_MS) as ring:
+        leader, follower, _ = ring.wait_healthy().leader_first()
+        with ring.slow_disks([leader]), ring.client(leader) as writer, ring.client(follower) as subscriber:
+            subscriber.value("PSUBSCRIBE", "__keyevent@0__:*")
+            renewed = set()
+            for key in KEYS[:5]:
+                expiry = time.time() + LIFETIME_MS / 1000
+                assert writer.value("SET", key, 1, "PXAT", int(expiry * 1000)) == b"OK"
+                time.sleep(max(0, expiry - time.time() - FSYNC_MS / 3000))
+                if writer.value("PEXPIRE", key, 600_000) == 1:
+                    renewed.add(key)
+            assert writer.value("SET", "marker", 1) == b"OK"
+            ended = {key for event, key in events_until(subscriber, b"marker") if event in ("expired", "del")}
+            assert renewed and not ended & renewed

@@ -76,10 +76,6 @@ void LocalReplica::write(const Write& write, Store::Done<Written> done) {
   });
 }
 
-/// Announces to the worker threads that a repair is overwriting keys with copies from other
-/// replicas. While the store overwrites a key, it may send a keyspace notification for a deletion
-/// that no client has requested. The workers must therefore know of the repair before they
-/// interpret that notification.
 void LocalReplica::note_repair() {
   constexpr base::Millis kNotificationDelayMax{1'000};
   const base::SteadyTime now = node_.environment.now();

@@ -78,8 +78,11 @@ class LocalReplica {
   bool take_unversioned() { return !std::exchange(unversioned_, {}).empty(); }
   void on_wiped() { suspects_.clear(); }
 
- private:
+  /// Tells the worker threads that the store may send keyspace notifications for deletions that no
+  /// client has requested, as it does while a repair overwrites keys. Call it before that write.
   void note_repair();
+
+ private:
   void before_install(const std::string& key, const Item& item);
   void after_install(const std::string& key, const Version& before, const Version& after,
                      StoreOutcome outcome);

@@ -72,7 +72,8 @@ void Applier::run(std::weak_ptr<void> owner, log::StoreOperation& operation, boo
 }
 
 /// Returns those keys of the log entries whose values here may differ from the values to which the
-/// leader has applied the entries. It also sets Operation::deadline.
+/// leader has applied the entries. It also sets Operation::deadline, and warns of false keyspace
+/// notifications.
 ///
 /// A follower checks all keys while it resynchronizes or recovers, or while its index is invalid.
 /// Otherwise it checks a key after an unordered write, and for an unrepeatable effect, such as a
@@ -97,7 +98,11 @@ std::vector<std::string> Applier::find_doubtful_keys() {
   };
   const Expiry far = soon + kSlowWorkTimeMax.count();
   Expiry& deadline = operation_.deadline;
+  // The store may run the effects only after another write has ended.
+  const Expiry run_by = soon + node_.timeouts.save_time(node_.environment.now()).count();
+  bool feigns_end = false;
   const auto check = [&] {
+    feigns_end = feigns_end || may_feign_end(previous_effect_, effect_, run_by);
     for (const EffectKey& key : effect_.keys) {
       if (effect_.kind == Effect::Kind::Update && key.expiry >= soon && key.expiry < far) {
         deadline = deadline == kPersistent ? key.expiry : std::min(deadline, key.expiry);
@@ -109,9 +114,14 @@ std::vector<std::string> Applier::find_doubtful_keys() {
         doubtful.emplace_back(key.name);
       }
     }
+    std::swap(previous_effect_, effect_);
   };
   for (const log::Entry& entry : work().entries) {
+    previous_effect_.keys.clear();
     for_each_in(entry.effects, effect_, check);
+  }
+  if (feigns_end) {
+    replica_.note_repair();
   }
   for (const auto& [key, fetched] : fetch_.values()) {
     doubtful.push_back(key);

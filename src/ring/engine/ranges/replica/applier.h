@@ -143,6 +143,7 @@ class Applier {
   log::HardState hard_state_;
   std::string hard_state_bytes_;
   Effect effect_;
+  Effect previous_effect_;
 };
 
 }  // namespace kvferry::convergence

@@ -142,6 +142,17 @@ bool is_unrepeatable(const Effect& effect, Expiry soon) {
                                                  std::ranges::any_of(effect.keys, is_unreliable));
 }
 
+bool may_feign_end(const Effect& previous, const Effect& effect, Expiry soon) {
+  const auto replaces_key = [](const Effect& one, Expiry time) {
+    return one.kind == Effect::Kind::Overwrite && !one.keys.empty() &&
+           expires_before(one.keys.front(), time);
+  };
+  const EffectKey& key = effect.keys.front();
+  return replaces_key(effect, soon) ||
+         (replaces_key(previous, soon + kRestatedLifeMin.count()) && key.expiry == kAbsent &&
+          key.name == previous.keys.front().name);
+}
+
 ReplayPlan plan_replay(std::span<const log::Entry> entries, const FactsByKey& facts,
                        const ReplayRules& rules, const Settings& settings) {
   ReplayPlanner planner(facts, rules, settings);

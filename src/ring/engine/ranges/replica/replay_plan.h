@@ -60,6 +60,11 @@ struct ReplayRules {
 /// run.
 bool is_unrepeatable(const Effect& effect, Expiry soon);
 
+/// Returns whether the store may announce the end of a key that has lived on, when it runs `effect`
+/// after `previous`. A restated value causes that if the key expires here before `soon`, or if it
+/// consists of a deletion and the commands that build the key again.
+bool may_feign_end(const Effect& previous, const Effect& effect, Expiry soon);
+
 struct ReplayPlan {
   /// For each log entry, the encoded effects (commands that replay the leader's changes) that must
   /// run. An effect lists the version that each of its keys has before the write. Here those are

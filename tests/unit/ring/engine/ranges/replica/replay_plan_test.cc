@@ -47,6 +47,19 @@ TEST(ReplayPlan, AHigherVersionContainsAnEffectUnlessItMayBeRolledBack) {
   EXPECT_EQ(decision(effect_on("a"), {{"a", {logged(kNow + 1, 1)}}}), "skip, fetch a");
 }
 
+TEST(ReplayPlan, OnlyARestatedValueFeignsTheEndOfItsKey) {
+  const auto on = [](std::string_view key, Kind kind, Expiry expiry) {
+    return Effect{.kind = kind, .keys = {{.name = key, .expiry = expiry}}};
+  };
+  EXPECT_TRUE(may_feign_end({}, on("a", Kind::Overwrite, 999), 1'000));
+  EXPECT_FALSE(may_feign_end({}, on("a", Kind::Overwrite, 1'000), 1'000));
+  EXPECT_FALSE(may_feign_end({}, on("a", Kind::Overwrite, kAbsent), 1'000));
+  EXPECT_FALSE(may_feign_end({}, on("a", Kind::Overwrite, kPersistent), 1'000));
+  const Effect deletion = on("a", Kind::Overwrite, 2'000);
+  EXPECT_TRUE(may_feign_end(deletion, on("a", Kind::KeepsExpiry, kAbsent), 1'000));
+  EXPECT_FALSE(may_feign_end(deletion, on("b", Kind::KeepsExpiry, kAbsent), 1'000));
+}
+
 TEST(ReplayPlan, APartlyContainedEffectFetchesItsOtherKeys) {
   EXPECT_EQ(decision(effect_on("ab"), {{"a", {logged(kNow)}}, {"b", {logged(kBefore)}}}),
             "skip, fetch b");
