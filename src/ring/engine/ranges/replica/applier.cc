@@ -12,6 +12,20 @@
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// Lowers `deadline` to the expiry of a key that `effect` must still find. A key that expires
+/// before `soon` is fetched instead.
+void lower_deadline(Expiry& deadline, const Effect& effect, Expiry soon) {
+  const Expiry far = soon + kSlowWorkTimeMax.count();
+  for (const EffectKey& key : effect.keys) {
+    if (effect.kind == Effect::Kind::Update && key.expiry >= soon && key.expiry < far) {
+      deadline = deadline == kPersistent ? key.expiry : std::min(deadline, key.expiry);
+    }
+  }
+}
+
+}  // namespace
 
 Applier::Applier(NodeContext& node, LocalReplica& replica, UnrepairableKeys& unrepairable,
                  const Stamp& ballot, std::uint64_t slot, std::function<void()> on_fetched)
@@ -96,18 +110,12 @@ std::vector<std::string> Applier::find_doubtful_keys() {
     return (!key.version.is_logged() && time > (is_overwrite ? settled : 0)) ||
            records.may_be_unordered(key.name, std::max(settled + 1, time));
   };
-  const Expiry far = soon + kSlowWorkTimeMax.count();
-  Expiry& deadline = operation_.deadline;
   // The store may run the effects only after another write has ended.
   const Expiry run_by = soon + node_.timeouts.save_time(node_.environment.now()).count();
   bool feigns_end = false;
   const auto check = [&] {
     feigns_end = feigns_end || may_feign_end(previous_effect_, effect_, run_by);
-    for (const EffectKey& key : effect_.keys) {
-      if (effect_.kind == Effect::Kind::Update && key.expiry >= soon && key.expiry < far) {
-        deadline = deadline == kPersistent ? key.expiry : std::min(deadline, key.expiry);
-      }
-    }
+    lower_deadline(operation_.deadline, effect_, soon);
     if (doubts_all || is_unrepeatable(effect_, soon) ||
         std::ranges::any_of(effect_.keys, is_doubtful)) {
       for (const EffectKey& key : effect_.keys) {
