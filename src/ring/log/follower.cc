@@ -512,7 +512,13 @@ void Follower::step() {
   }
   if (stage_ != Stage::Joining) {
     journal.tail().release(stable_, context_.given_up_before());
-    journal.tail().trim(context_.tuning.tail_bytes_max, applied());
+    // A voter keeps the entries that the leader keeps for a lagging follower. As the next leader it
+    // would otherwise make that follower copy, and have no majority meanwhile.
+    const Tuning& tuning = context_.tuning;
+    const bool may_succeed = heartbeat_ && context_.group.is_voter(context_.self);
+    journal.tail().trim(tuning.tail_bytes_max,
+                        may_succeed ? std::min(applied(), heartbeat_->oldest) : applied());
+    journal.tail().trim(std::max(tuning.tail_bytes_max, tuning.kept_bytes_max), applied());
   }
   report();
 }

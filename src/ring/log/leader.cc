@@ -29,6 +29,18 @@ std::string flush_reply(std::uint64_t time) {
   return encode(encode(time));
 }
 
+/// Whether a follower that may be running has yet to tell a new leader which entries it lacks.
+bool awaits_position(const Context& context, const ProgressTracker& tracker) {
+  for (MemberIndex index = 0; index < context.group.members.size(); ++index) {
+    const FollowerProgress& follower = tracker.of(index);
+    if (index != context.self && !follower.wants_entries &&
+        context.now - follower.heard_at <= context.tuning.election_timeout) {
+      return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 Leader::Leader(Context& context)
@@ -594,7 +606,10 @@ bool Leader::step() {
   // value from the leader, and if the entries that it missed were freed, it would have to restart
   // its resynchronization again and again.
   const Tuning& tuning = context_.tuning;
-  tail.trim(tuning.tail_bytes_max, std::min(last, tracker_.stored_by_live()));
+  if (context_.now - elected_at_ > tuning.kept_silence_max ||
+      !awaits_position(context_, tracker_)) {
+    tail.trim(tuning.tail_bytes_max, std::min(last, tracker_.stored_by_live()));
+  }
   tail.trim(std::max(tuning.tail_bytes_max, tuning.kept_bytes_max), last);
   // A leader without a majority can commit nothing. It steps down, and the coordinators retry.
   return tracker_.has_majority() && !yields_to_stall();

@@ -40,6 +40,18 @@ class LogBacklog : public testing::Test {
   std::uint64_t number_ = 0;
 };
 
+TEST_F(LogBacklog, ANewLeaderStillHasTheEntriesThatASlowFollowerLacks) {
+  rig_.node(3).is_stalled = true;
+  write(30);
+  rig_.campaign(2);
+  rig_.run(300);
+  ASSERT_TRUE(rig_.replica(2).is_leader());
+  rig_.node(3).is_stalled = false;
+  rig_.run(500);
+  EXPECT_TRUE(rig_.node(3).copy_causes.empty());
+  EXPECT_EQ(rig_.node(3).stored.position, rig_.node(2).stored.position);
+}
+
 TEST_F(LogBacklog, TheLeaderKeepsTheEntriesThatALiveFollowerLacks) {
   write_past_third(40);
   rig_.run(300);
