@@ -87,9 +87,10 @@ def stores(node, key: str) -> bool:
 @pytest.mark.parametrize("role", [0, 1], ids=["leader", "follower"])
 def test_a_healthy_node_announces_every_end_in_order(ring, role):
     with ring.client(ring.leader()) as writer, ring.client(ring.leader_first()[role]) as subscriber:
-        subscriber.value("PSUBSCRIBE", "__keyevent@3__:*")
+        database = 3 + role  # Each store expires a key by itself, so a follower may still announce one of the other case.
+        subscriber.value("PSUBSCRIBE", "__keyevent@%d__:*" % database)
         # The keys are created again before any read can confirm their ends.
-        pipeline(writer, [("SELECT", 3), ("SET", "page", 1), ("MULTI",), ("DEL", "page"), ("SET", "page", 2), ("EXEC",),
+        pipeline(writer, [("SELECT", database), ("SET", "page", 1), ("MULTI",), ("DEL", "page"), ("SET", "page", 2), ("EXEC",),
                           ("DEL", "page"), ("SET", "marker", 1)])
         assert events_until(subscriber, b"marker") == [("set", "page"), ("del", "page")] * 2
 
@@ -100,7 +101,7 @@ def test_a_healthy_node_announces_every_end_in_order(ring, role):
         assert sorted(key for event, key in events_until(subscriber, b"marker") if event == "del") == sorted(keys)
 
         writer.value("SET", "session", 1, "PX", 500)
-        while value_of(subscriber.receive_reply())[-2:] != [b"__keyevent@3__:expired", b"session"]:
+        while value_of(subscriber.receive_reply())[-2:] != [b"__keyevent@%d__:expired" % database, b"session"]:
             pass
 
 
