@@ -49,9 +49,7 @@ bool Follower::is_prompt() const {
 }
 
 bool Follower::is_up_to_date() const {
-  const bool keeps_up =
-      caught_up_at_ && context_.now - *caught_up_at_ <= context_.save_time() * kSavesBehindMax;
-  return is_in_step() && hears_leader() && (applied() >= due_ || keeps_up);
+  return is_in_step() && hears_leader() && (applied() >= due_ || context_.now < keeps_up_until_);
 }
 
 bool Follower::expects_leadership_transfer() const {
@@ -315,8 +313,9 @@ void Follower::on_stored(StoreOperation& work) {
   end_time_ = std::max(end_time_, work.ahead_time);
   if (work.outcome == StoreOperation::Outcome::Done) {
     time_ = context_.journal.tail().at(applied()).time;
-    if (applied() >= due_at_begin_) {
-      caught_up_at_ = context_.journal.began_at();
+    if (applied() >= group_due_) {
+      const auto taken = std::chrono::floor<base::Millis>(context_.now - group_began_);
+      keeps_up_until_ = group_began_ + (std::min(taken, kSaveTimeMax) * kSavesBehindMax);
     }
     const bool is_of_this_term = work.entries.back().position.term == work.commits.term;
     if (is_of_this_term && is_in_step() && applied() > work.commits_until) {
@@ -470,6 +469,10 @@ bool Follower::must_stay_current() const {
 void Follower::begin_applying() {
   Journal& journal = context_.journal;
   KVF_CHECK(put_off_ <= arrived_.size());
+  if (put_off_ == 0) {
+    group_began_ = context_.now;
+    group_due_ = due_;
+  }
   const auto put_off_end = arrived_.begin() + static_cast<std::ptrdiff_t>(put_off_);
   const auto end = std::exchange(put_off_, 0) == 0
                        ? arrived_.end()
@@ -486,7 +489,6 @@ void Follower::begin_applying() {
   journal.work().ends_copy = stage_ == Stage::Replaying && received_.sequence >= due_;
   KVF_CHECK(journal.work().commits_until <= leader_synced_ ||
             !context_.tuning.has(Safeguard::CommitAfterSync));
-  due_at_begin_ = due_;
   journal.begin(context_.now);
 }
 

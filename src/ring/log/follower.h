@@ -121,10 +121,12 @@ class Follower {
   /// prompt once it has applied this entry.
   Sequence due_ = 0;
   base::SteadyTime due_since_{};
-  /// The value of `due_` when the latest store operation with entries began.
-  Sequence due_at_begin_ = 0;
-  /// The start of the latest store operation that has applied all entries that were due then.
-  std::optional<base::SteadyTime> caught_up_at_;
+  /// When the store first got the latest group of entries, and the value of `due_` then. A retry
+  /// changes neither.
+  base::SteadyTime group_began_{};
+  Sequence group_due_ = 0;
+  /// The replica counts as up to date until this time, because a group has had all due entries.
+  base::SteadyTime keeps_up_until_{};
 
   Sequence leader_synced_ = 0;  // The last entry that the leader is known to have on its disk.
   /// The last entry that this replica stored while that entry was not yet known to be on the

@@ -91,14 +91,12 @@ TEST(LogFollower, IsUpToDateButNotPromptWhileItsSlowDiskKeepsUp) {
     }
   };
   for (int save = 0; save < 5; ++save) {
-    const base::SteadyTime began = rig.now();
     rig.node(2).is_stalled = true;
     write_for(base::Millis(300));
     if (save > 1) {
       EXPECT_FALSE(rig.replica(2).is_prompt());
       EXPECT_TRUE(rig.replica(2).is_up_to_date());
     }
-    rig.node(2).busy.note_save(began, rig.now(), true);
     rig.node(2).is_stalled = false;
     rig.run(1);
   }

@@ -562,7 +562,9 @@ void RangeReplica::report_store_loss(const log::StoreOperation& work) {
 void RangeReplica::end(const log::StoreOperation& work) {
   slow_work_.reset();
   execution_.reset();
-  if (const std::optional<base::SteadyTime> began = std::exchange(saving_since_, {})) {
+  // A postponed operation has written nothing, so it says nothing about the disk.
+  if (const std::optional<base::SteadyTime> began = std::exchange(saving_since_, {});
+      began && work.outcome != log::StoreOperation::Outcome::Later) {
     node_.timeouts.note_save(*began, node_.environment.now(), true);
   }
   if (node_.state.is_closed()) {
