@@ -12,26 +12,26 @@
 #include "ring/stores/resp_text.h"
 
 namespace kvferry::convergence {
-namespace {
 
-constexpr std::int64_t kHeadElements = 3;
-constexpr std::int64_t kCallElements = 4;
-
-}  // namespace
-
-// Counting the calls would miss a command with thousands of keys, so this counts the packed values.
+// Each call counts as one key. A command may have thousands, so each packed value beyond those of
+// an ordinary call counts as a key too.
 std::size_t ScriptReport::estimate_keys(std::string_view reply) {
   if (!read(reply)) {
     return 0;
   }
-  std::size_t values = 0;
+  constexpr std::int64_t kOrdinaryCallValuesMax = 12;
+  std::int64_t values = 0;
   while (log_.next().kind != Packed::Kind::Invalid) {
     ++values;
   }
-  return copied_.size() + (values / kCallElements);
+  const std::int64_t calls = std::clamp<std::int64_t>(call_count_, 0, values);
+  const std::int64_t further = std::max<std::int64_t>(values - (calls * kOrdinaryCallValuesMax), 0);
+  return copied_.size() + static_cast<std::size_t>(calls + further);
 }
 
 bool ScriptReport::read(std::string_view reply) {
+  constexpr std::int64_t kHeadElements = 3;
+  constexpr std::int64_t kCallElements = 4;
   copied_.clear();
   if (!resp::split_array(reply, parts_) || parts_.empty()) {
     return false;
