@@ -477,8 +477,14 @@ bool Leader::has_decided_flush() const {
 
 bool Leader::is_busy() const {
   for (MemberIndex index = 0; index < context_.group.members.size(); ++index) {
-    if (index != context_.self && tracker_.keeps_up(index) &&
-        tracker_.of(index).confirmed < assigned_) {
+    // A voter that leaves the log before its end must copy from the next log's leader, and counts
+    // for no commit meanwhile. The leader therefore also waits for a voter with a slow disk.
+    const FollowerProgress& follower = tracker_.of(index);
+    const bool is_awaited =
+        tracker_.keeps_up(index) ||
+        (context_.group.is_voter(index) && follower.confirms &&
+         context_.now - follower.heard_at <= context_.silence_max(index));
+    if (index != context_.self && is_awaited && follower.confirmed < assigned_) {
       return true;
     }
   }

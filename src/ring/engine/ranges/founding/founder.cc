@@ -33,6 +33,15 @@ bool is_closed_by_damage(const NodeStatus* status) {
   return doubt.awaits_refill() && doubt.reason == DoubtReason::Damage;
 }
 
+/// Whether another voter already has the data with which `plan` begins, and is able to found a log.
+bool has_ready_voter(const SurveyResult& result, const FoundingPlan& plan) {
+  const auto is_ready = [&](NodeId voter) {
+    return voter != result.founder && std::ranges::contains(plan.heirs, voter) &&
+           result.replies.at(voter).is_complete;
+  };
+  return !plan.sources.empty() && !result.is_chosen && std::ranges::any_of(result.voters, is_ready);
+}
+
 }  // namespace
 
 Founder::Founder(NodeContext& node, const Collaborators& collaborators,
@@ -264,8 +273,12 @@ void Founder::survey(const Stamp& ballot, Next next) {
   });
   // After one election timeout, go on without the missing replies if more nodes have replied than
   // half the number of voters, so that a frozen node does not block the range. If the last attempt
-  // to create the log failed, wait for all replies instead.
-  node_.environment.after(node_.settings.log.election_timeout, [this, result, is_over, proceed] {
+  // to create the log failed, wait for all replies instead. A slow disk gets the time to save its
+  // promise, because a replica that has not replied must copy from the new leader.
+  const base::Millis patience = node_.settings.log.election_timeout +
+                                (node_.timeouts.slowest_save_time(node_.environment.now()) *
+                                 (ballot.is_zero() ? 0 : kSavesPerElection));
+  node_.environment.after(patience, [this, result, is_over, proceed] {
     if (!*is_over && 2 * result->replies.size() > range_.voters.size() && obstacle_.empty()) {
       *is_over = true;
       proceed();
@@ -320,10 +333,14 @@ void Founder::on_trial(const SurveyResult& result) {
   const base::SteadyTime now = node_.environment.now();
   const bool can_elect = !existing.is_zero() && existing >= owners_promise && !result.is_chosen;
   plan_ = plan_founding(result, node_.settings);
-  if (is_busy && now - needed_since_.value_or(now) <
-                     tuning.election_timeout + node_.timeouts.time_to_finish(now)) {
+  const auto waited = now - needed_since_.value_or(now) - node_.timeouts.time_to_finish(now);
+  // A founder that lacks the latest data would copy it while the range has no leader. It first lets
+  // each voter have its turn, if one of them could begin at once.
+  const bool yields = !is_forced_ && has_ready_voter(result, plan_) &&
+                      waited < tuning.election_timeout * kTimeoutsPerTurn * std::ssize(range_.voters);
+  if (is_busy && waited < tuning.election_timeout) {
     retry_after(kAnnounceIntervalMin);
-  } else if (plan_.awaited != 0 || (can_elect && has_leader)) {
+  } else if (plan_.awaited != 0 || (can_elect && has_leader) || yields) {
     obstacle_ =
         plan_.awaited == 0 ? "" : "a range can get no leader without " + node_.name(plan_.awaited);
     awaits_election_since_.reset();
