@@ -1,17 +1,17 @@
-// BodyStream: the value of a long request, which a session passes on to its call as it arrives.
+// BodyStream passes the value of a long request on to its call as it arrives, and limits the time
+// for which a client may leave a request unfinished.
 //
-// Threads: It is used on one worker.
+// Lifetime: Its Session owns it from the first long request on.
+// Threads:  It is used on one worker.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
-#include <utility>
+#include <string_view>
 
 #include "core/call/call.h"
-#include "core/net/loop.h"
 #include "core/net/timer.h"
+#include "proxy/front/protocol_client.h"
 
 namespace kvferry::front {
 
@@ -19,54 +19,50 @@ namespace kvferry::front {
 /// client that trickles bytes holds a backend connection as long as one that sends nothing.
 inline constexpr std::uint32_t kBodyProgressBytes = 16 * 1024;
 
-class BodyStream {
+class BodyStream final : public call::BodySource {
  public:
+  explicit BodyStream(ProtocolClient& client)
+      : client_(client),
+        session_(client.session()),
+        timer_(net::Timer::Callback::to<&BodyStream::on_late>(this)) {}
+
   /// Returns the call that receives the body, or null between two bodies.
   call::Call* call() const noexcept { return call_; }
-  /// `bytes` includes the line end. It is 0 for a Redis request, whose parser finds the end.
-  void begin(call::Call& call, std::uint64_t bytes = 0) noexcept {
-    call_ = &call;
-    left_ = bytes;
-  }
-  /// Returns how many of the next `bytes` of input belong to the body, and counts them.
-  std::size_t take(std::size_t bytes) noexcept {
-    const auto part = static_cast<std::size_t>(std::min<std::uint64_t>(left_, bytes));
-    left_ -= part;
-    return part;
-  }
-  bool is_complete() const noexcept { return left_ == 0; }
-  /// Lets go of the call, and returns the number of bytes that have yet to arrive.
-  std::uint64_t end() {
-    stop_waiting();
-    call_ = nullptr;
-    return std::exchange(left_, 0);
-  }
+  /// Call this before `call` is sent, and on_head_sent() afterwards. The session gives the next
+  /// `bytes` of input to take(), and `trailer` follows them. If `bytes` is 0, the client's parser
+  /// finds the end of the body, and calls pass().
+  void begin(call::Call& call, std::uint64_t bytes = 0, std::string_view trailer = {});
+  void on_head_sent();
+  bool awaits_bytes() const noexcept { return left_ != 0; }
+  /// Passes on those of `bytes` that belong to the body, and returns their number.
+  std::size_t take(std::string_view bytes);
+  void pass(std::string_view bytes, bool is_last);
+  /// Makes the session read and discard the rest of the body, which has no receiver.
+  void drop_rest();
+  /// Tells the target that the rest of the body will not come. Returns whether that has answered
+  /// the call, which may have destroyed the session.
+  bool lose();
 
-  /// Restarts the timeout. `on_late` must be the same in each call. The timer is created here, to
-  /// keep an idle session small.
-  void await(net::Loop& loop, base::Millis timeout, net::Timer::Callback on_late) {
-    if (timer_ == nullptr) {
-      timer_ = std::make_unique<net::Timer>(on_late);
-    }
-    due_bytes_ = kBodyProgressBytes;
-    loop.timers().arm(*timer_, loop.now() + timeout);
-  }
-  /// Counts a part that has arrived, and returns whether the timeout may restart.
-  bool makes_progress(std::size_t bytes) noexcept {
-    due_bytes_ -= static_cast<std::uint32_t>(std::min<std::size_t>(bytes, due_bytes_));
-    return due_bytes_ == 0;
-  }
-  void stop_waiting() {
-    if (timer_ != nullptr) {
-      timer_->cancel();
-    }
-  }
+  /// Restarts the timeout for the next bytes of the body, or of a buffered request.
+  void await();
+  void stop_waiting() { timer_.cancel(); }
+
+  // call::BodySource
+  void resume_body(call::Call& call) override;
+  void discard_body(call::Call& call) override;
 
  private:
+  /// Lets go of the call, and returns the number of bytes that have yet to arrive.
+  std::uint64_t end();
+  void on_late();
+
+  ProtocolClient& client_;
+  SessionPort& session_;
   call::Call* call_ = nullptr;
   std::uint64_t left_ = 0;
-  std::unique_ptr<net::Timer> timer_;
-  std::uint32_t due_bytes_ = 0;
+  std::string_view trailer_;
+  net::Timer timer_;
+  std::size_t due_bytes_ = 0;  // The timeout restarts once these have arrived.
 };
 
 }  // namespace kvferry::front

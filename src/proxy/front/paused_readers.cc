@@ -2,45 +2,44 @@
 
 #include "core/net/socket.h"
 #include "proxy/front/output_room.h"
-#include "proxy/front/service.h"
 #include "proxy/front/session.h"
 
 namespace kvferry::front {
 
-PausedReaders::PausedReaders(Service& service, const ServiceContext& context)
-    : service_(service),
-      context_(context),
+PausedReaders::PausedReaders(const SessionHost& host, SessionList& sessions)
+    : host_(host),
+      sessions_(sessions),
       timer_(net::Timer::Callback::to<&PausedReaders::close_largest>(this)) {}
 
 bool PausedReaders::is_memory_short() const {
-  return is_memory_above(context_.budget, kSpillMemoryPercent);
+  return is_memory_above(host_.context().budget, kSpillMemoryPercent);
 }
 
 void PausedReaders::review() {
-  if (!timer_.is_armed() && service_.options().closes_paused_readers && is_memory_short()) {
-    context_.loop.timers().arm(timer_, context_.loop.now() + kPausedReaderInterval);
+  if (!timer_.is_armed() && host_.options().closes_paused_readers && is_memory_short()) {
+    host_.loop().timers().arm(timer_, host_.loop().now() + kPausedReaderInterval);
   }
 }
 
 void PausedReaders::close_largest() {
-  context_.loop.blocks().trim(true);  // Free blocks count against the limit too.
+  host_.loop().blocks().trim(true);  // Free blocks count against the limit too.
   if (!is_memory_short()) {
     return;
   }
-  const base::Millis pause = is_memory_above(context_.budget, kUrgentMemoryPercent)
+  const base::Millis pause = is_memory_above(host_.context().budget, kUrgentMemoryPercent)
                                  ? kUrgentPausedReaderTime
                                  : kPausedReaderTime;
   Session* largest = nullptr;
   bool has_backlog = false;
-  service_.for_each_session([&](Session& session) {
-    const std::size_t bytes = session.replies_.held_bytes();
+  visit_sessions(sessions_, [&](Session& session) {
+    const std::size_t bytes = session.replies().held_bytes();
     if (bytes < kOutputWindowBytes) {
       return;
     }
     has_backlog = true;
-    if ((largest == nullptr || bytes > largest->replies_.held_bytes()) &&
-        session.stream_->output_bytes() != 0 &&
-        net::time_without_sending(session.stream_->fd()).value_or(pause) >= pause) {
+    if ((largest == nullptr || bytes > largest->replies().held_bytes()) &&
+        session.stream().output_bytes() != 0 &&
+        net::time_without_sending(session.stream().fd()).value_or(pause) >= pause) {
       largest = &session;
     }
   });

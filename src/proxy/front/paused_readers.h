@@ -11,12 +11,14 @@
 #include <cstddef>
 
 #include "core/base/clock.h"
+#include "core/base/intrusive_list.h"
 #include "core/net/timer.h"
 
 namespace kvferry::front {
 
-class Service;
-struct ServiceContext;
+class Session;
+class SessionHost;
+struct SessionTag;
 
 /// A client counts as paused once its connection has taken no data for this long. The shorter time
 /// applies from kUrgentMemoryPercent on, shortly before other clients' large replies would fail.
@@ -28,7 +30,7 @@ inline constexpr base::Millis kPausedReaderInterval{2};
 
 class PausedReaders {
  public:
-  PausedReaders(Service& service, const ServiceContext& context);
+  PausedReaders(const SessionHost& host, base::List<Session, SessionTag>& sessions);
 
   /// Starts the search if memory is short. Call it when unread replies grow, and periodically,
   /// because the shortage may arise on another worker.
@@ -38,8 +40,8 @@ class PausedReaders {
   bool is_memory_short() const;
   void close_largest();
 
-  Service& service_;
-  const ServiceContext& context_;
+  const SessionHost& host_;
+  base::List<Session, SessionTag>& sessions_;
   net::Timer timer_;
 };
 

@@ -24,7 +24,7 @@ void ReplyQueue::add_answer(std::string_view bytes) {
     write(bytes);
     return;
   }
-  Call& call = service_.context_.calls.acquire();
+  Call& call = host_.context().calls.acquire();
   keep(call, bytes);
   call.is_done = true;
   add(call);
@@ -33,9 +33,9 @@ void ReplyQueue::add_answer(std::string_view bytes) {
 void ReplyQueue::pop_front() {
   Call& call = *queue_.pop_front();
   --size_;
-  service_.stats_->inflight.sub(1);
+  host_.stats().inflight.sub(1);
   owner_.on_call_ended(call);
-  service_.context_.calls.release(call);
+  host_.context().calls.release(call);
 }
 
 void ReplyQueue::close() {
@@ -53,16 +53,6 @@ void ReplyQueue::on_drained() {
   is_spilling_ = false;
 }
 
-/// Timers are created on first use, to keep an idle session small.
-template <auto Method>
-void ReplyQueue::arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
-  if (timer == nullptr) {
-    timer = std::make_unique<net::Timer>(net::Timer::Callback::to<Method>(this));
-  }
-  net::Loop& loop = service_.context_.loop;
-  loop.timers().arm(*timer, loop.now() + delay);
-}
-
 /// Returns true if the client's unread replies exceed both of its shares. Pausing cannot
 /// prevent that for replies that arrive in one part, such as those of routes and other nodes.
 [[gnu::always_inline]] inline bool ReplyQueue::hoards_memory() const {
@@ -70,8 +60,8 @@ void ReplyQueue::arm(std::unique_ptr<net::Timer>& timer, base::Millis delay) {
   if (unread <= kOutputWindowBytes) [[likely]] {
     return false;
   }
-  service_.paused_readers_.review();
-  const std::size_t limit = service_.context_.budget.limit_bytes();
+  host_.on_replies_unread();
+  const std::size_t limit = host_.context().budget.limit_bytes();
   return limit != 0 && unread > 2 * call::kSpillBytesMax &&
          unread > limit / kWholePercent * kHoardPercent;
 }
@@ -83,7 +73,7 @@ bool ReplyQueue::hoards_early_replies() const {
   if (early_bytes_ == 0) [[likely]] {
     return false;
   }
-  return early_bytes_ > service_.options_.reply_buffer_bytes &&
+  return early_bytes_ > host_.options().reply_buffer_bytes &&
          !is_within_share(early_bytes_, kSpillMemoryPercent);
 }
 
@@ -103,7 +93,7 @@ bool ReplyQueue::take_runs(Call& call, std::span<const std::string_view> runs) {
   }
   pass_stash_whole(call);
   for (const std::string_view run : runs) {
-    service_.stats_->bytes_sent.add(run.size());
+    host_.stats().bytes_sent.add(run.size());
   }
   stream_->write_through(runs);
   return true;
@@ -184,7 +174,7 @@ Flow ReplyQueue::on_early_reply(Call& call, const ReplyPart& part) {
       owner_.on_stalled();
     }
   } else if (hoards_early_replies() ||
-             (call.stash.size() > service_.options_.reply_buffer_bytes &&
+             (call.stash.size() > host_.options().reply_buffer_bytes &&
               !(is_spilling_ && is_within_share(call.stash.size(), kSpillMemoryPercent)))) {
     call.is_paused = true;
     owner_.on_reply_paused(call);
@@ -217,15 +207,7 @@ void ReplyQueue::on_blocked(Call& call) {
 }
 
 void ReplyQueue::keep(Call& call, std::string_view bytes) {
-  call.stash.append(service_.context_.loop.blocks(), bytes);
-}
-
-/// Writes the buffered part of the oldest call's reply once it is complete or large. Until then, a
-/// reply that breaks off can still be replaced by an error line.
-void ReplyQueue::pass_stash(Call& call) {
-  if (call.is_done || call.stash.size() >= call::kStreamBytesMin) {
-    pass_stash_whole(call);
-  }
+  call.stash.append(host_.loop().blocks(), bytes);
 }
 
 void ReplyQueue::pass_stash_whole(Call& call) {
@@ -233,7 +215,7 @@ void ReplyQueue::pass_stash_whole(Call& call) {
   if (call.stash.empty()) {
     return;
   }
-  service_.stats_->bytes_sent.add(call.stash.size());
+  host_.stats().bytes_sent.add(call.stash.size());
   stream_->output().splice(stream_->blocks(), call.stash);
   stream_->mark_dirty();
 }
@@ -248,8 +230,9 @@ void ReplyQueue::pass_stashes() {
       call->stash.clear();
     } else if (call->has_brief_reply) {
       write(call->message_prefix.text());
-    } else {
-      pass_stash(*call);
+    } else if (call->is_done || call->stash.size() >= call::kStreamBytesMin) {
+      // Until a reply is complete or large, an error line can still replace it if it breaks off.
+      pass_stash_whole(*call);
     }
     if (!call->is_done) {
       resume_front();
@@ -281,9 +264,10 @@ void ReplyQueue::arm_stall_timer() {
 }
 
 void ReplyQueue::schedule_stall_check() {
-  const base::Millis timeout = service_.options_.stall_timeout;
-  arm<&ReplyQueue::on_stall_check>(
-      stall_timer_, (timeout + base::Millis(kChecksPerStallTimeout - 1)) / kChecksPerStallTimeout);
+  const base::Millis timeout = host_.options().stall_timeout;
+  host_.arm<&ReplyQueue::on_stall_check>(
+      stall_timer_, this,
+      (timeout + base::Millis(kChecksPerStallTimeout - 1)) / kChecksPerStallTimeout);
 }
 
 /// The kernel's queue counts too, because a slow client may need longer than the timeout to make
@@ -308,13 +292,13 @@ constexpr std::uint32_t kMessagesIndex = std::numeric_limits<std::uint32_t>::max
 base::ByteChain& ReplyQueue::place_of_message(std::size_t bytes) {
   Call* const front = queue_.front();
   if (front == nullptr || !front->is_passed) [[likely]] {
-    service_.stats_->bytes_sent.add(bytes);
+    host_.stats().bytes_sent.add(bytes);
     stream_->mark_dirty();
     return stream_->output();
   }
   Call* messages = front->next_at_owner;
   if (messages == nullptr || messages->owner_index != kMessagesIndex) {
-    messages = &service_.context_.calls.acquire();
+    messages = &host_.context().calls.acquire();
     messages->owner_index = kMessagesIndex;
     messages->is_done = true;
     if (front->next_at_owner == nullptr) {
@@ -324,7 +308,7 @@ base::ByteChain& ReplyQueue::place_of_message(std::size_t bytes) {
       front->next_at_owner = messages;
     }
     ++size_;
-    service_.stats_->inflight.add(1);
+    host_.stats().inflight.add(1);
   }
   return messages->stash;
 }
@@ -343,10 +327,10 @@ std::size_t ReplyQueue::unread_bytes() const {
 }
 
 void ReplyQueue::watch_output() {
-  if (!is_redis_ || (look_timer_ != nullptr && look_timer_->is_armed())) {
+  if (!may_grow_ || (look_timer_ != nullptr && look_timer_->is_armed())) {
     return;
   }
-  arm<&ReplyQueue::on_output_look>(look_timer_, kRoomLookInterval);
+  host_.arm<&ReplyQueue::on_output_look>(look_timer_, this, kRoomLookInterval);
 }
 
 void ReplyQueue::on_output_look() {
@@ -356,7 +340,8 @@ void ReplyQueue::on_output_look() {
     return;
   }
   const bool is_sending = input.has_unparsed_bytes || stream_->has_waiting_input();
-  const std::size_t bytes_max = is_memory_above(kRoomMemoryPercent) ? 0 : output_bytes_max();
+  const std::size_t bytes_max =
+      is_memory_above(host_.context().budget, kRoomMemoryPercent) ? 0 : output_bytes_max();
   if (room_.look(stream_->output_bytes(), is_sending, bytes_max)) {
     if (stall_timer_ != nullptr) {
       arm_stall_timer();  // The client is still sending, so it gets more time.
@@ -371,7 +356,7 @@ void ReplyQueue::on_output_look() {
 
 /// One client may hold a quarter of the memory for requests and replies.
 std::size_t ReplyQueue::output_bytes_max() const {
-  const std::size_t limit = service_.context_.budget.limit_bytes();
+  const std::size_t limit = host_.context().budget.limit_bytes();
   return limit == 0 ? kOutputRoomBytesMax : std::min(kOutputRoomBytesMax, limit / 4);
 }
 

@@ -4,7 +4,8 @@
 // delay the other clients of that connection. A reply that is already in memory is paused instead.
 //
 // Lifetime: The arguments of the constructor must outlive it. A call into its ReplyOwner may
-// destroy it. Threads:  It is used on one worker.
+//           destroy it.
+// Threads:  It is used on one worker.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +20,7 @@
 #include "core/net/stream.h"
 #include "core/net/timer.h"
 #include "proxy/front/output_room.h"
-#include "proxy/front/service.h"
+#include "proxy/front/session_host.h"
 
 namespace kvferry::front {
 
@@ -57,11 +58,11 @@ class ReplyOwner {
 
 class ReplyQueue {
  public:
-  ReplyQueue(ReplyOwner& owner, Service& service, const net::StreamPtr& stream) noexcept
-      : owner_(owner), service_(service), stream_(stream) {}
+  ReplyQueue(ReplyOwner& owner, SessionHost& host, const net::StreamPtr& stream) noexcept
+      : owner_(owner), host_(host), stream_(stream) {}
 
-  /// Only a Redis client may gain room for a long pipeline.
-  void set_redis() noexcept { is_redis_ = true; }
+  /// Lets the client gain room for a long pipeline; see OutputRoom.
+  void allow_growth() noexcept { may_grow_ = true; }
   bool empty() const noexcept { return queue_.empty(); }
   std::uint32_t size() const noexcept { return size_; }
   /// Returns null if it is empty.
@@ -70,7 +71,7 @@ class ReplyQueue {
   void add(call::Call& call) {
     queue_.push_back(call);
     ++size_;
-    service_.stats_->inflight.add(1);
+    host_.stats().inflight.add(1);
   }
   /// Writes the session's own answer behind the outstanding replies.
   void add_answer(std::string_view bytes);
@@ -80,7 +81,7 @@ class ReplyQueue {
   }
   /// Writes at once, whatever is outstanding.
   [[gnu::always_inline]] void write(std::string_view bytes) {
-    service_.stats_->bytes_sent.add(bytes.size());
+    host_.stats().bytes_sent.add(bytes.size());
     // An empty part takes the second way too, which spares it a block.
     if (bytes.size() - 1 < net::kDirectBytesMin) [[likely]] {
       stream_->write(bytes);
@@ -100,7 +101,8 @@ class ReplyQueue {
   bool is_out_of_room() const { return stream_->output_bytes() > room_.bytes(); }
   /// Takes back the room that a client has gained, if memory has become short.
   void review_room() {
-    if (room_.bytes() > kOutputWindowBytes && is_memory_above(kRoomMemoryPercent)) [[unlikely]] {
+    if (room_.bytes() > kOutputWindowBytes &&
+        is_memory_above(host_.context().budget, kRoomMemoryPercent)) [[unlikely]] {
       room_.reset();
     }
   }
@@ -129,7 +131,6 @@ class ReplyQueue {
     stream_->write_through({&bytes, 1});
   }
   void keep(call::Call& call, std::string_view bytes);
-  void pass_stash(call::Call& call);
   void pass_stash_whole(call::Call& call);
   void pass_stashes();
   void pop_front();
@@ -138,23 +139,18 @@ class ReplyQueue {
   bool must_pause(bool is_in_memory) const;
   /// Whether the client may buffer `bytes`, if at most `memory_percent` of the limit may be in use.
   bool is_within_share(std::size_t bytes, std::size_t memory_percent) const {
-    return bytes <= output_bytes_max() && !is_memory_above(memory_percent);
+    return bytes <= output_bytes_max() && !is_memory_above(host_.context().budget, memory_percent);
   }
   std::size_t output_bytes_max() const;
   bool hoards_memory() const;
   bool hoards_early_replies() const;
-  bool is_memory_above(std::size_t percent) const {
-    return front::is_memory_above(service_.context_.budget, percent);
-  }
 
-  template <auto Method>
-  void arm(std::unique_ptr<net::Timer>& timer, base::Millis delay);
   void on_output_look();
   void on_stall_check();
   void schedule_stall_check();
 
   ReplyOwner& owner_;
-  Service& service_;
+  SessionHost& host_;
   const net::StreamPtr& stream_;
   base::Fifo<call::Call, &call::Call::next_at_owner> queue_;
   std::size_t early_bytes_ = 0;  // Bytes of complete replies behind earlier ones.
@@ -164,7 +160,7 @@ class ReplyQueue {
   std::uint32_t size_ = 0;
   std::uint32_t unread_at_check_ = 0;  // The low bits suffice, because it is only compared.
   std::uint8_t stalled_checks_ = 0;
-  bool is_redis_ = false;
+  bool may_grow_ = false;
   bool is_spilling_ = false;  // The client blocks others, so it may buffer beyond its windows.
   bool is_closed_ = false;
 };

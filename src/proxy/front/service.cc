@@ -1,7 +1,5 @@
 #include "proxy/front/service.h"
 
-#include <algorithm>
-#include <array>
 #include <new>
 #include <sys/socket.h>
 #include <utility>
@@ -9,23 +7,10 @@
 #include "core/base/check.h"
 #include "core/net/socket.h"
 #include "proxy/front/redis/commands/cluster_emulation.h"
-#include "proxy/front/redis/console.h"
 #include "proxy/front/session.h"
-#include "proxy/front/traffic_stats.h"
+#include "proxy/observe/key_tracker.h"
 
 namespace kvferry::front {
-namespace {
-
-/// Whether a memcached client with `reach` may send `stats <list>`.
-bool may_list(const Reach& reach, std::string_view list) {
-  constexpr std::array<std::string_view, 7> kTotals = {"",      "settings", "items",   "slabs",
-                                                       "sizes", "proxy",    "extstore"};
-  const bool names_cached_keys = list == "cachedump" || list == "detail";
-  return reach.is_total() || std::ranges::find(kTotals, list) != kTotals.end() ||
-         (names_cached_keys && !reach.lacks(kCacheName));
-}
-
-}  // namespace
 namespace {
 
 /// run_maintenance() frees the scratch buffers of Redis clients that have grown beyond this size.
@@ -41,12 +26,9 @@ std::size_t session_bytes() noexcept {
 
 Service::Service(const ServiceContext& context, ServiceOptions options, call::Target& target,
                  ClientLimit& process_limit, std::shared_ptr<ClientLimit> listener_limit)
-    : context_(context),
-      options_(std::move(options)),
-      target_(&target),
+    : SessionHost(context, std::move(options), target),
       process_limit_(process_limit),
-      listener_limit_(std::move(listener_limit)),
-      stats_(std::make_shared<ServiceStats>()) {}
+      listener_limit_(std::move(listener_limit)) {}
 
 Service::~Service() {
   KVF_CHECK(live_ == 0);
@@ -82,8 +64,7 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
     net::set_keepalive(stream->fd());
   }
   auto* session = new (context_.sessions.acquire())
-      Session(*this, std::move(stream), next_client_id_++, has_entered);
-  session->set_peer(peer);
+      Session(*this, std::move(stream), peer, next_client_id_++, has_entered);
   sessions_.push_back(*session);
   ++live_;
   if (!has_entered) {
@@ -93,12 +74,19 @@ void Service::on_accepted(net::StreamPtr stream, const net::Address& address) {
   }
   stats_->connections.add(1);
   stats_->connections_accepted.add(1);
-  if (options_.resp.is_only) {
-    session->await_first_login();
+  if (needs_redis_login()) {
+    session->await_login(options_.resp.handshake_timeout);
   }
   if (is_draining_) {
     session->drain();
   }
+}
+
+/// In passthrough mode, only the backends know whether a client has to log in.
+bool Service::needs_redis_login() const {
+  const RespOptions& resp = options_.resp;
+  return resp.is_only && !resp.passes_logins &&
+         (resp.password || !context_.users->users()->default_user()->is_open());
 }
 
 /// Counts a client that is closed without a session. A refused TLS client gets no handshake, and so
@@ -146,14 +134,6 @@ void Service::set_pool_name(std::string_view name) {
   }
 }
 
-Reach Service::reach_of(const acl::User* user) const {
-  if (options_.guarded_pools == nullptr) {
-    return {};
-  }
-  return {*options_.guarded_pools, options_.entrance, user,
-          *context_.users->users()->default_user()};
-}
-
 void Service::set_cluster(std::shared_ptr<const ClusterEmulation> cluster) {
   options_.resp.replica_of.reset();
   if (const ClusterNode* const primary = cluster->own_primary()) {
@@ -180,52 +160,8 @@ void Service::release(Session& session) {
   context_.sessions.release(&session);
 }
 
-bool Service::compose_stats(std::string_view words, std::string& out) const {
-  const TrafficSources traffic{
-      .sampler = sampler_.get(),
-      .slow_log = context_.console == nullptr ? nullptr : &context_.console->slow_log,
-      .pool_id = pool_id_,
-      .is_admin = options_.allows_admin,
-      .now = context_.loop.now()};
-  if (compose_traffic_stats(traffic, words, out)) {
-    return true;
-  }
-  if (!may_list(reach_of(nullptr), words.substr(0, words.find(' ')))) {
-    out += kOutOfReachLine;
-    return true;
-  }
-  return context_.commands.stats(words, out);
-}
-
-void Service::report_closed(const Session& session, std::string_view reason) const {
-  if (session.is_counted()) {
-    (reason == "normal" ? stats_->connections_ended : stats_->connections_aborted).add(1);
-  }
-  if (watch::Hub* hub = context_.watch; hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
-    hub->write(watch::Stream::ConnEvents, conn_close_fields(session.peer(), reason),
-               watch_source());
-  }
-}
-
-void Service::report_admin_command(const Session& session, std::string_view via,
-                                   std::string_view command) const {
-  if (!command.empty()) {
-    context_.commands.on_admin_command(via, peer_text(session.peer()), command);
-  }
-}
-
 void Service::for_each_session(const std::function<void(Session&)>& visit) {
-  for (Session* session = sessions_.front(); session != nullptr;) {
-    Session* const next = sessions_.next(*session);
-    visit(*session);
-    session = next;
-  }
-}
-
-Session* Service::adopt(int fd) {
-  const std::size_t before = live_;
-  context_.loop.adopt(fd, *this);
-  return live_ > before ? sessions_.back() : nullptr;
+  visit_sessions(sessions_, visit);
 }
 
 void Service::drain() {
@@ -240,19 +176,12 @@ void Service::close_all() {
   for_each_session([](Session& session) { session.abort("shutdown"); });
 }
 
-BinaryContext& Service::binary_context() {
-  if (binary_context_ == nullptr) {
-    binary_context_ = std::make_unique<BinaryContext>(context_.budget);
-  }
-  return *binary_context_;
-}
-
 void Service::run_maintenance() {
   paused_readers_.review();
   if (binary_context_ != nullptr) {
     binary_context_->trim();
   }
-  for (std::string* const text : {&resp_reply_, &resp_scratch_}) {
+  for (std::string* const text : {&scratch_.reply, &scratch_.text}) {
     if (text->capacity() > kScratchBytesKept) {
       std::string().swap(*text);
     }

@@ -1,45 +1,44 @@
-// The life cycle of a session: its start, its back-pressure, its end and its move to another
-// process.
+// The life cycle of a session: its start, its replies, its end and its move to another process.
 #include "proxy/front/session.h"
 
 #include <utility>
 
 #include "core/base/check.h"
-#include "proxy/front/redis/resp_client.h"
+#include "core/net/socket.h"
+#include "proxy/front/client_choice.h"
 
 namespace kvferry::front {
-
-using takeover::ClientProtocol;
-
 namespace {
 
-/// A client that has not logged in cannot make the session buffer more than a login.
-constexpr memcache::ParserLimits kLoginLimits{.value_bytes_max = kAuthenticationBytesMax,
-                                              .close_on_long_line = true};
+/// An empty socket buffer accepts this much at once, so the close does not wait for the client.
+constexpr std::size_t kAgedOutputBytesMax = std::size_t{8} * 1024;
 
 }  // namespace
 
-Session::Session(Service& service, net::StreamPtr stream, call::ClientId client_id, bool is_counted)
-    : SessionPort(service),
-      stream_(std::move(stream)),
-      parser_(service.options_.credentials != nullptr ? kLoginLimits : service.options_.parser),
-      task_(net::Task::Callback::to<&Session::continue_parsing>(this)),
-      client_id_(client_id),
-      listed_(stream_->fd(), service.context_.loop.now()),
-      opened_at_(service.context_.loop.now()),
+void visit_sessions(SessionList& sessions, const std::function<void(Session&)>& visit) {
+  for (Session* session = sessions.front(); session != nullptr;) {
+    Session* const next = sessions.next(*session);
+    visit(*session);
+    session = next;
+  }
+}
+
+Session::Session(SessionHost& host, net::StreamPtr stream, const PeerAddress& peer,
+                 call::ClientId client_id, bool is_counted)
+    : SessionPort(host, std::move(stream), peer, client_id,
+                  net::Task::Callback::to<&Session::continue_parsing>(this)),
       is_counted_(is_counted) {
-  is_locked_ = service.options_.credentials != nullptr;
   stream_->set_handler(*this);
   stream_->set_drain_notice(kOutputWindowBytes);
-  if (service.options_.has_value_window) {
-    stream_
-        ->suspect_large_input();  // io_uring would take a whole pipeline before it can be paused.
+  if (host.options().has_value_window) {
+    // io_uring would take a whole pipeline before it can be paused.
+    stream_->suspect_large_input();
   }
-  service_.stats_->open_connections.add(listed_);
+  host.stats().open_connections.add(listed_);
 }
 
 Session::~Session() {
-  service_.stats_->open_connections.remove(listed_);
+  host_.stats().open_connections.remove(listed_);
 }
 
 void Session::reject(std::string_view line) {
@@ -48,156 +47,71 @@ void Session::reject(std::string_view line) {
   release_if_done();
 }
 
-void Session::await_first_login() {
-  const auto& users = service_.context_.users->users();
-  const acl::User& user = *users->default_user();
-  if (service_.options_.resp.passes_logins) {
-    return;  // Only the backends know whether the client has to log in.
-  }
-  if (service_.options_.resp.password || !user.is_open()) {
-    await_login();
-  }
-}
-
-/// Starts the login timeout, when the client connects or sends RESET.
-void Session::await_login() {
-  const base::Millis timeout = service_.options_.resp.handshake_timeout;
-  if (login_timer_ == nullptr && timeout.count() != 0) {
-    arm<&Session::on_login_late>(login_timer_, timeout);
-  }
-}
-
-void Session::on_login_late() {
-  service_.stats_->logins_late.add(1);
-  abort("idle_timeout");
-}
-
 void Session::check_again() {
-  if (resp_ != nullptr) {
-    resp_->check_again();
-  }
-  if (watcher_ != nullptr &&
-      !watcher_->limit_to(resp_ != nullptr ? resp_->reach() : service_.reach_of(nullptr))) {
-    abort("normal");
+  if (client_ != nullptr) {
+    client_->check_again();
   }
 }
 
 void Session::follow_routes() {
-  if (phase_ == Phase::Open && hold_if_outstanding() && resp_ != nullptr) {
-    resp_->blocking().move();
+  if (is_open() && hold_if_outstanding()) {
+    client_->follow_routes();
   }
 }
 
-/// Returns true if the client waits for messages or log lines, and so may stay silent.
-bool Session::is_listening() const {
-  return watcher_ != nullptr || (resp_ != nullptr && resp_->is_subscribed());
+void Session::on_call_ended(call::Call& call) {
+  if (call.window_kib != 0) [[unlikely]] {
+    const base::Nanos taken = host_.loop().now() - call.origin.started;
+    host_.value_window().remove(call.window_kib, std::chrono::duration_cast<base::Micros>(taken));
+  }
+  listed_.set_last_active(host_.loop().now());
+  if (body_ != nullptr && &call == body_->call()) {
+    body_->drop_rest();  // The call was answered before its whole body arrived.
+  }
 }
 
-void Session::unhold(Hold reason) {
-  if ((holds_ & reason) == 0) {
+void Session::on_answered() {
+  if (stream_ != nullptr) {
+    stream_->set_corked(!replies_.empty());
+  }
+  if ((holds_ & kInflight) != 0 && replies_.size() <= host_.options().inflight_max / 2 &&
+      !client_->is_window_full(2 * replies_.size())) {
+    unhold(kInflight);
+  }
+  if (!replies_.empty()) {
     return;
   }
-  holds_ = static_cast<std::uint8_t>(holds_ & ~reason);
-  if (!is_held() && phase_ == Phase::Open) {
-    service_.context_.loop.defer(task_);
+  if ((holds_ & kBarrier) != 0) {
+    unhold(kBarrier);
+    if (watcher() != nullptr) {
+      watcher()->deliver();
+    }
   }
+  if (host_.options().max_age.count() != 0 && is_open() && is_past_max_age()) [[unlikely]] {
+    host_.loop().defer(task_);  // The task ends in end_if_aged().
+  }
+  release_if_done();
 }
 
-bool Session::hold_if_outstanding() {
-  if (replies_.empty()) {
-    return false;
+void Session::on_drained() {
+  replies_.on_drained();
+  unhold(kOutput);
+  if (watcher() != nullptr) {
+    watcher()->deliver();
   }
-  hold(kBarrier);
-  return true;
-}
-
-void Session::on_request_consumed() {
-  ++turn_requests_;
-  hold_if_full();
-}
-
-void Session::stop_input(Framing framing) {
-  has_lost_framing_ = has_lost_framing_ || framing == Framing::Lost;
-  phase_ = Phase::Ending;
-}
-
-void Session::continue_parsing() {
-  holds_ = static_cast<std::uint8_t>(holds_ & ~kTurn);
-  if (phase_ != Phase::Open) {
-    return;
-  }
-  turn_requests_ = 0;
-  is_parsing_ = true;
-  carry_.feed(service_.context_.loop.blocks(), {},
-              [this](std::string_view view) { return consume(view); });
-  is_parsing_ = false;
-  after_input();
-}
-
-void Session::after_input() {
-  if (phase_ != Phase::Open) {
-    carry_.clear();
-    release_if_done();
-    return;
-  }
-  if (end_if_ready() || !guard_unfinished() ||
-      (service_.options_.max_age.count() != 0 && end_if_aged())) {
-    return;
-  }
-  replies_.review_room();
-  if (replies_.is_out_of_room()) {
-    hold(kOutput);
-    guard_output();
-    replies_.watch_output();
-  }
-  listed_.set_state(state_after_input());
-  update_reading();
-}
-
-ConnectionState Session::state_after_input() const {
-  if (watcher_ != nullptr) {
-    return ConnectionState::Watching;
-  }
-  if ((holds_ & kOutput) != 0) {
-    return ConnectionState::Writing;
-  }
-  const bool is_partial = is_in_body() || (holds_ == 0 && !carry_.empty());
-  return is_partial ? ConnectionState::ReadingRequest : ConnectionState::AwaitingRequest;
-}
-
-void Session::update_reading() {
-  const bool can_take = !is_held() || (holds_ == kTurn && carry_.empty());
-  // Keep reading during a blocking command, because only a read detects that the client has left.
-  // The command must then be cancelled at the server.
-  const bool listens_for_end = is_waiting() && carry_.size() < kWaitingBytesMax;
-  const bool wants_input = can_take || listens_for_end;
-  if (wants_input && stream_->is_reading_paused()) {
-    stream_->resume_reading();
-  } else if (!wants_input && !stream_->is_reading_paused()) {
-    stream_->pause_reading();
-  }
-}
-
-/// Returns true while a Redis client is in a blocking command, such as BLPOP.
-bool Session::is_waiting() const {
-  return resp_ != nullptr && resp_->blocking().is_blocked();
-}
-
-/// Returns true if a long request has been consumed in part.
-bool Session::is_in_body() const {
-  return body_.call() != nullptr || (skip_left_ != 0 && watcher_ == nullptr) ||
-         (resp_ != nullptr && resp_->is_in_request());
+  replies_.resume_front();
+  release_if_done();  // Restarts the stall timeout of an ending session that still has output.
 }
 
 void Session::end() {
-  if (phase_ != Phase::Open) {
+  if (!is_open()) {
     return;
   }
   phase_ = Phase::Ending;
   if (!is_parsing_) {
     carry_.clear();
   }
-  if (!lose_body()) {
+  if (body_ == nullptr || !body_->lose()) {
     release_if_done();
   }
 }
@@ -205,7 +119,7 @@ void Session::end() {
 void Session::on_end() {
   // What was received before is still answered: `printf ... | nc` half-closes at once.
   has_ended_ = true;
-  if (phase_ != Phase::Dead) {
+  if (!is_closed()) {
     end_if_ready();
   }
 }
@@ -216,96 +130,116 @@ void Session::drain() {
     unhold(kPaused);  // Parsing resumes, answers the paused requests and then ends the session.
     return;
   }
-  if (phase_ == Phase::Open && !end_if_ready() && guard_unfinished()) {
+  if (is_open() && !end_if_ready() && guard_unfinished()) {
     update_reading();
   }
 }
 
 void Session::dismiss() {
-  if (phase_ == Phase::Dead || drain_timer_ != nullptr) {
+  if (is_closed() || drain_timer_ != nullptr) {
     return;
   }
-  arm<&Session::on_drain_late>(drain_timer_, service_.options_.drain_timeout);
+  host_.arm<&Session::on_drain_late>(drain_timer_, this, host_.options().drain_timeout);
   KVF_CHECK(!is_parsing_);
   is_parsing_ = true;  // Keeps this alive if the blocking command is answered at once.
   drain();
-  if (resp_ != nullptr) {
-    resp_->blocking().dismiss();
+  if (client_ != nullptr) {
+    client_->on_dismissed();
   }
   is_parsing_ = false;
-  if (phase_ != Phase::Open) {
+  if (!is_open()) {
     after_input();
   }
-}
-
-/// Returns true if the session will start no further request.
-bool Session::is_input_over() const {
-  if (holds_ != 0 && !carry_.empty()) {
-    return false;
-  }
-  if (has_ended_) {
-    return true;
-  }
-  if (!is_draining_ || is_in_body()) {
-    return false;
-  }
-  // A drain ends a client that has sent nothing yet at once. It ends others at their first pause,
-  // or at the deadline if they never pause.
-  return wire_ == Wire::Unknown || service_.context_.loop.now() >= service_.reads_until_ ||
-         (carry_.empty() && !stream_->has_waiting_input());
 }
 
 /// Ends the session, and returns true, if its input is over and all received requests have started.
 /// It waits for the rest of a body, unless the client has closed its side.
 bool Session::end_if_ready() {
-  if (has_ended_ && is_waiting()) {
-    // Cancel the blocking command, as Redis does, so that its element goes to another client.
-    die("normal", PendingOutput::SendOutput);
-    return true;
-  }
-  if (phase_ != Phase::Open || !is_input_over()) {
+  if (!has_ended_ && !is_draining_) [[likely]] {
     return false;
   }
+  if (has_ended_ && client_activity().is_blocked) {
+    // Cancel the blocking command, as Redis does, so that its element goes to another client.
+    abort("normal", PendingOutput::Send);
+    return true;
+  }
+  if (!is_open() || (holds_ != 0 && !carry_.empty()) || (!has_ended_ && is_in_body())) {
+    return false;
+  }
+  // A drain ends a client that has sent nothing yet at once. It ends others at their first pause,
+  // or at the deadline if they never pause.
+  const bool is_over = has_ended_ || client_ == nullptr ||
+                       host_.loop().now() >= host_.reads_until() ||
+                       (carry_.empty() && !stream_->has_waiting_input());
+  if (is_over) {
+    end();
+  }
+  return is_over;
+}
+
+bool Session::end_if_aged() {
+  if (!is_open() || !replies_.empty() || !carry_.empty() || holds_ != 0 || !is_past_max_age()) {
+    return false;
+  }
+  // A subscriber would miss messages, and a tracking client invalidations. A request that arrives
+  // after the close would reset the connection, and discard the output that the kernel still has.
+  const ProtocolClient::Activity client = client_activity();
+  if (activity().is_mid_exchange || watcher() != nullptr || client.is_subscribed ||
+      client.is_tracking || stream_->output_bytes() > kAgedOutputBytesMax ||
+      stream_->has_waiting_input() || net::unsent_bytes(stream_->fd()) != 0) {
+    return false;
+  }
+  host_.stats().connections_aged.add(1);
   end();
   return true;
 }
 
+/// A client that waits for messages or log lines may stay silent.
+bool Session::is_idle_since(base::SteadyTime time) const {
+  return replies_.empty() && listed_.last_active() < time && is_open() && watcher() == nullptr &&
+         !client_activity().is_subscribed;
+}
+
 void Session::on_closed(int error) {
-  die(error == 0 && !has_lost_framing_ ? "normal" : "error");
+  abort(error == 0 && !has_lost_framing_ ? "normal" : "error");
 }
 
-void Session::abort(std::string_view reason) {
-  die(reason);
-}
-
-void Session::die(std::string_view reason, PendingOutput output) {
-  if (phase_ == Phase::Dead) {
+void Session::abort(std::string_view reason, PendingOutput output) {
+  if (is_closed()) {
     return;
   }
   phase_ = Phase::Dead;
   replies_.close();
-  watcher_.reset();
-  if (resp_ != nullptr) {
-    resp_->leave_hub();
+  if (client_ != nullptr) {
+    client_->watcher().reset();
+    client_->on_closing();
   }
-  service_.report_closed(*this, reason);
-  service_.stats_->open_connections.remove(listed_);  // The descriptor may be reused from here on.
-  if (output == PendingOutput::SendOutput) {
+  if (is_counted_) {
+    (reason == "normal" ? host_.stats().connections_ended : host_.stats().connections_aborted)
+        .add(1);
+  }
+  if (watch::Hub* hub = host_.context().watch;
+      hub != nullptr && hub->wants(watch::Stream::ConnEvents)) {
+    hub->write(watch::Stream::ConnEvents, conn_close_fields(peer_, reason), host_.watch_source());
+  }
+  host_.stats().open_connections.remove(listed_);  // The descriptor may be reused from here on.
+  if (output == PendingOutput::Send) {
     net::Stream::leave(std::move(stream_));
   }
   stream_.reset();
   login_timer_.reset();
-  dump_timer_.reset();
   drain_timer_.reset();
   task_.cancel();
   if (!is_parsing_) {
     carry_.clear();
   }
-  const bool was_parsing =
-      std::exchange(is_parsing_, true);  // Keeps this alive while calls are answered below.
-  lose_body();
-  if (resp_ != nullptr) {
-    resp_->let_go();
+  // The session must stay alive while calls are answered below.
+  const bool was_parsing = std::exchange(is_parsing_, true);
+  if (body_ != nullptr) {
+    body_->lose();
+  }
+  if (client_ != nullptr) {
+    client_->on_closed();
   }
   replies_.discard_all();
   is_parsing_ = was_parsing;
@@ -313,7 +247,7 @@ void Session::die(std::string_view reason, PendingOutput output) {
 }
 
 void Session::release_if_done() {
-  if (!replies_.empty() || is_parsing_ || phase_ == Phase::Open) {
+  if (!replies_.empty() || is_parsing_ || is_open()) {
     return;
   }
   if (phase_ == Phase::Ending) {
@@ -323,65 +257,52 @@ void Session::release_if_done() {
     stream_->close_after_output();
     return;
   }
-  service_.release(*this);
+  host_.release(*this);
 }
 
-/// Returns true while the client has begun something that cannot continue on another connection.
-bool Session::is_mid_exchange() const {
-  return is_in_body() || parser_.is_skipping_line() ||
-         (resp_ != nullptr && resp_->is_mid_exchange());
+ProtocolClient::Activity Session::client_activity() const {
+  return client_ == nullptr ? ProtocolClient::Activity() : client_->activity();
 }
 
 Session::Activity Session::activity() const {
-  if (phase_ == Phase::Dead) {
+  if (is_closed()) {
     return {};
   }
-  const bool awaits_events = is_listening() || is_waiting() || (holds_ & kHub) != 0 ||
-                             (resp_ != nullptr && resp_->is_tied_to_process());
-  return {.is_open = phase_ == Phase::Open,
-          .awaits_replies = !replies_.empty() && !(replies_.size() == 1 && is_waiting()),
+  const ProtocolClient::Activity client = client_activity();
+  const bool awaits_events = watcher() != nullptr || client.is_subscribed || client.is_tracking ||
+                             client.is_blocked || (holds_ & kHub) != 0;
+  return {.is_open = is_open(),
+          .awaits_replies = !replies_.empty() && !(replies_.size() == 1 && client.is_blocked),
           .is_in_body = is_in_body(),
-          .is_mid_exchange = is_mid_exchange(),
-          .is_tied_to_process = awaits_events || is_draining_ || stream_->is_tls(),
+          .is_mid_exchange = is_in_body() || client.is_mid_exchange,
+          .is_tied_to_process =
+              awaits_events || client.is_tied_to_process || is_draining_ || stream_->is_tls(),
           .is_stream_at_rest = stream_->is_at_rest()};
 }
 
 void Session::pause_input() {
-  if (phase_ == Phase::Open) {
+  if (is_open()) {
     hold(kTakeover);
     update_reading();
   }
 }
 
 takeover::ClientState Session::export_state() const {
-  takeover::ClientState state{.is_authenticated = !is_locked_, .input = std::string(carry_.view())};
+  takeover::ClientState state{.input = std::string(carry_.view())};
   stream_->copy_held_input(state.input);
-  if (resp_ != nullptr) {
-    resp_->export_state(state);
-  } else if (wire_ != Wire::Unknown) {
-    state.protocol =
-        wire_ == Wire::Text ? ClientProtocol::MemcacheText : ClientProtocol::MemcacheBinary;
+  if (client_ != nullptr) {
+    client_->export_state(state);
   }
   return state;
 }
 
 bool Session::import_state(const takeover::ClientState& state) {
-  if (state.protocol == ClientProtocol::Resp2 || state.protocol == ClientProtocol::Resp3) {
-    wire_ = Wire::Resp;
-    replies_.set_redis();
-    resp_ = std::make_unique<RespClient>(*this);
-    if (!resp_->import_state(state)) {
-      return false;
-    }
-  } else if (state.protocol != ClientProtocol::Unknown) {
-    wire_ = state.protocol == ClientProtocol::MemcacheText ? Wire::Text : Wire::Binary;
-    if (is_locked_ && state.is_authenticated) {
-      is_locked_ = false;
-      parser_ = memcache::RequestParser(service_.options_.parser);
-    }
+  client_ = make_client(*this, state.protocol);
+  if (client_ != nullptr && !client_->import_state(state)) {
+    return false;
   }
-  carry_.append(service_.context_.loop.blocks(), state.input);
-  service_.context_.loop.defer(task_);
+  carry_.append(host_.loop().blocks(), state.input);
+  host_.loop().defer(task_);
   return true;
 }
 

@@ -50,7 +50,7 @@ bool is_protocol_served(const ServiceOptions& options, ClientProtocol protocol) 
 
 bool Takeover::pause() {
   bool is_settled = true;
-  service_.for_each_session([&](Session& session) {
+  visit_sessions(sessions_, [&](Session& session) {
     session.pause_input();
     is_settled = is_settled && readiness_of(session.activity()) != TakeoverReadiness::Unsettled;
   });
@@ -59,17 +59,17 @@ bool Takeover::pause() {
 
 void Takeover::resume() {
   exported_.clear();
-  service_.for_each_session(&Session::resume_input);
+  visit_sessions(sessions_, [](Session& session) { session.unhold(Session::kTakeover); });
 }
 
 void Takeover::export_clients(const std::function<void(int fd, ClientState state)>& take) {
-  service_.for_each_session([&](Session& session) {
+  visit_sessions(sessions_, [&](Session& session) {
     if (readiness_of(session.activity()) != TakeoverReadiness::Movable) {
       return;
     }
     ClientState state = session.export_state();
     if (state.input.size() <= takeover::kClientInputBytesMax) {
-      take(session.fd(), std::move(state));
+      take(session.stream().fd(), std::move(state));
       exported_.push_back(&session);
     }
   });
@@ -82,7 +82,7 @@ void Takeover::close_exported() {
 }
 
 void Takeover::end_sessions() {
-  service_.for_each_session([](Session& session) {
+  visit_sessions(sessions_, [](Session& session) {
     const Session::Activity activity = session.activity();
     if (activity.awaits_replies || activity.is_in_body) {
       session.abort("shutdown");
@@ -93,11 +93,13 @@ void Takeover::end_sessions() {
 }
 
 bool Takeover::adopt(int fd, const ClientState& state) {
-  Session* const session = service_.adopt(fd);
-  if (session == nullptr || !session->activity().is_open) {
+  const Session* const newest = sessions_.back();
+  host_.loop().adopt(fd, acceptor_);
+  Session* const session = sessions_.back();
+  if (session == newest || !session->is_open()) {
     return false;  // A limit on connections has rejected it.
   }
-  if (!is_protocol_served(service_.options(), state.protocol) || !session->import_state(state)) {
+  if (!is_protocol_served(host_.options(), state.protocol) || !session->import_state(state)) {
     session->abort();
     return false;
   }

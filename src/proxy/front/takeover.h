@@ -13,16 +13,22 @@
 #include <functional>
 #include <vector>
 
+#include "core/base/intrusive_list.h"
+#include "core/net/loop.h"
 #include "core/takeover/client_state.h"
 
 namespace kvferry::front {
 
-class Service;
 class Session;
+class SessionHost;
+struct SessionTag;
+using SessionList = base::List<Session, SessionTag>;
 
 class Takeover {
  public:
-  explicit Takeover(Service& service) : service_(service) {}
+  /// `acceptor` adds the session of a new connection to the end of `sessions`.
+  Takeover(const SessionHost& host, net::AcceptHandler& acceptor, SessionList& sessions)
+      : host_(host), acceptor_(acceptor), sessions_(sessions) {}
 
   /// Makes each session stop after its current request, or after its open transaction. Returns true
   /// once all have settled; until then, call it again in a later event-loop iteration.
@@ -40,7 +46,9 @@ class Takeover {
   bool adopt(int fd, const takeover::ClientState& state);
 
  private:
-  Service& service_;
+  const SessionHost& host_;
+  net::AcceptHandler& acceptor_;
+  SessionList& sessions_;
   std::vector<Session*> exported_;
 };
 

@@ -5,20 +5,18 @@
 
 #include "proxy/front/redis/console.h"
 #include "proxy/front/redis/shown_request.h"
-#include "proxy/front/service.h"
 
 namespace kvferry::front {
 
 using memcache::ReplyCode;
 
-std::unique_ptr<Watcher> Watcher::start_watch(SessionPort& session, std::string_view streams,
-                                              bool is_pipelined) {
-  const Service& service = session.service();
-  if (service.context().watch == nullptr || !service.options().allows_watch) {
+std::unique_ptr<Watcher> Watcher::start_watch(SessionPort& session, std::string_view streams) {
+  const SessionHost& host = session.host();
+  if (host.context().watch == nullptr || !host.options().allows_watch) {
     session.answer_with("CLIENT_ERROR watch commands not allowed\r\n", ReplyCode::ClientError);
     return nullptr;
   }
-  if (is_pipelined) {
+  if (session.is_pipelined()) {
     session.answer_with("ERROR cannot pipeline other commands before watch\r\n", ReplyCode::Error);
     return nullptr;
   }
@@ -32,7 +30,7 @@ std::unique_ptr<Watcher> Watcher::start_watch(SessionPort& session, std::string_
     session.answer_with("WATCHER_TOO_MANY log watcher limit reached\r\n", ReplyCode::Error);
     return nullptr;
   }
-  if (!watcher->limit_to(service.reach_of(nullptr))) {
+  if (!watcher->limit_to(host.reach_of(nullptr))) {
     session.answer_with(kOutOfReachLine, ReplyCode::ClientError);
     return nullptr;
   }
@@ -42,14 +40,14 @@ std::unique_ptr<Watcher> Watcher::start_watch(SessionPort& session, std::string_
 }
 
 std::unique_ptr<Watcher> Watcher::start_monitor(SessionPort& session) {
-  if (session.service().context().watch == nullptr) {
+  if (session.host().context().watch == nullptr) {
     return nullptr;
   }
   return start(session, Kind::Monitor, mask_of(watch::Stream::RedisCommands));
 }
 
 std::unique_ptr<Watcher> Watcher::start(SessionPort& session, Kind kind, watch::StreamMask mask) {
-  const ServiceContext& context = session.service().context();
+  const ServiceContext& context = session.host().context();
   std::unique_ptr<Watcher> watcher(new Watcher(session, kind));
   watcher->feed_ = context.watch->subscribe(mask, [&loop = context.loop, self = watcher->self_] {
     loop.post([self] {
@@ -66,18 +64,18 @@ std::unique_ptr<Watcher> Watcher::start(SessionPort& session, Kind kind, watch::
 
 Watcher::~Watcher() {
   if (feed_ != nullptr) {
-    session_.service().context().watch->unsubscribe(feed_);
+    session_.host().context().watch->unsubscribe(feed_);
   }
   *self_ = nullptr;
 }
 
 bool Watcher::limit_to(const Reach& reach) {
-  session_.service().context().watch->set_sources(*feed_, reach.pools());
+  session_.host().context().watch->set_sources(*feed_, reach.pools());
   return kind_ == Kind::Monitor || !(reach.lacks(kCacheName) || reach.lacks(kLuaName));
 }
 
 void Watcher::deliver() {
-  if (!session_.accepts_output()) {
+  if (!session_.is_open() || session_.stream().output_bytes() > kOutputWindowBytes) {
     return;
   }
   // A MONITOR client may send further commands, and a line must not land inside their replies.
@@ -86,7 +84,7 @@ void Watcher::deliver() {
   }
   const std::string lines = kind_ == Kind::Monitor ? take_monitor_lines() : feed_->take();
   if (!lines.empty()) {
-    session_.write(lines);
+    session_.replies().write(lines);
   }
 }
 
@@ -95,7 +93,7 @@ std::string Watcher::take_monitor_lines() {
   std::uint64_t lost = 0;
   std::string lines = feed_->take(lost);
   if (lost != 0) {
-    Console& console = *session_.service().context().console;
+    Console& console = *session_.host().context().console;
     console.monitor_lines_lost.fetch_add(lost, std::memory_order_relaxed);
     const std::string count = std::to_string(lost);
     const std::string_view words[] = {"lines", "dropped", count};

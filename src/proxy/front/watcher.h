@@ -1,7 +1,7 @@
 // Watcher writes the lines of log streams to a client that has sent `watch` or MONITOR. While the
 // client does not read, the lines wait in a bounded feed.
 //
-// Lifetime: Its Session owns it. The hub and the loop must outlive it.
+// Lifetime: Its ProtocolClient owns it. The hub and the loop must outlive it.
 // Threads:  It is used on one worker. The hub may notify it from any thread.
 #pragma once
 
@@ -18,8 +18,7 @@ namespace kvferry::front {
 class Watcher {
  public:
   /// Runs and answers memcached's `watch <streams>`. Returns null if the command is refused.
-  static std::unique_ptr<Watcher> start_watch(SessionPort& session, std::string_view streams,
-                                              bool is_pipelined);
+  static std::unique_ptr<Watcher> start_watch(SessionPort& session, std::string_view streams);
   /// Starts MONITOR, which the caller answers. Returns null if no further watcher is possible.
   static std::unique_ptr<Watcher> start_monitor(SessionPort& session);
   ~Watcher();

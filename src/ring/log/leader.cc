@@ -480,10 +480,9 @@ bool Leader::is_busy() const {
     // A voter that leaves the log before its end must copy from the next log's leader, and counts
     // for no commit meanwhile. The leader therefore also waits for a voter with a slow disk.
     const FollowerProgress& follower = tracker_.of(index);
-    const bool is_awaited =
-        tracker_.keeps_up(index) ||
-        (context_.group.is_voter(index) && follower.confirms &&
-         context_.now - follower.heard_at <= context_.silence_max(index));
+    const bool is_awaited = tracker_.keeps_up(index) ||
+                            (context_.group.is_voter(index) && follower.confirms &&
+                             context_.now - follower.heard_at <= context_.silence_max(index));
     if (index != context_.self && is_awaited && follower.confirmed < assigned_) {
       return true;
     }

@@ -8,7 +8,6 @@
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/words.h"
-#include "proxy/front/service.h"
 
 namespace kvferry::front {
 
@@ -154,7 +153,8 @@ std::optional<std::string> parse_client_filter(std::span<const std::string_view>
 }
 
 // The fields for Redis's per-client buffers are 0, because a worker's clients share their buffers.
-std::string client_line(const ClientInfo& client_info, std::int64_t now_ms) {
+std::string client_line(const ClientInfo& client_info, std::int64_t now_ms,
+                        std::size_t session_bytes) {
   const ClientInfo::Texts texts = client_info.texts();
   const auto subscriptions = client_info.subscriptions();
   return fmt::format(
@@ -167,7 +167,7 @@ std::string client_line(const ClientInfo& client_info, std::int64_t now_ms) {
       client_flags(client_info, texts), client_info.database(), subscriptions[0], subscriptions[1],
       subscriptions[2], client_info.queued(), client_info.input_bytes(), client_info.output_bytes(),
       client_info.output_bytes(),
-      session_bytes() + client_info.input_bytes() + client_info.output_bytes(),
+      session_bytes + client_info.input_bytes() + client_info.output_bytes(),
       client_info.output_bytes() == 0 ? "r" : "rw", last_command_name(client_info),
       base::printable(texts.user, " "), texts.redirect, client_info.version(), texts.lib_name,
       texts.lib_version);

@@ -44,6 +44,7 @@ std::optional<std::string> parse_client_filter(std::span<const std::string_view>
                                                ClientFilter& filter);
 
 /// Returns the line that CLIENT LIST shows for `client_info`, without a newline.
-std::string client_line(const ClientInfo& client_info, std::int64_t now_ms);
+std::string client_line(const ClientInfo& client_info, std::int64_t now_ms,
+                        std::size_t session_bytes);
 
 }  // namespace kvferry::front

@@ -5,7 +5,7 @@
 namespace kvferry::front {
 
 void ClientInfo::post(const std::shared_ptr<ClientInfo>& client_info,
-                      std::function<void(RespClient&)> work) {
+                      std::function<void(RespConnection&)> work) {
   client_info->owner_->post([client_info, work = std::move(work)] {
     if (client_info->client_ != nullptr) {
       work(*client_info->client_);
@@ -14,7 +14,7 @@ void ClientInfo::post(const std::shared_ptr<ClientInfo>& client_info,
 }
 
 void ClientInfo::post_all(const std::vector<std::shared_ptr<ClientInfo>>& clients,
-                          const std::function<void(RespClient&)>& work,
+                          const std::function<void(RespConnection&)>& work,
                           std::function<void()> done) {
   // Each message holds `end`, so `done` runs when the last one has run or has been dropped.
   const std::shared_ptr<void> end(nullptr, [done = std::move(done)](void*) { done(); });
@@ -75,8 +75,7 @@ void ClientRegistry::skip_ids_up_to(std::uint64_t id) {
 
 std::shared_ptr<ClientInfo> ClientRegistry::renumber(const ClientInfo& client_info,
                                                      std::uint64_t id) {
-  auto renumbered = std::make_shared<ClientInfo>(id, client_info.owner_, client_info.born_ms());
-  renumbered->texts_ = client_info.texts();
+  auto renumbered = std::make_shared<ClientInfo>(id, client_info);
   const std::lock_guard lock(mutex_);
   clients_.erase(client_info.id());
   clients_.emplace(id, renumbered);

@@ -25,7 +25,7 @@
 
 namespace kvferry::front {
 
-class RespClient;
+class RespConnection;
 
 /// Converts a time of the event loop to the milliseconds that a ClientInfo stores.
 inline std::int64_t steady_ms(base::SteadyTime time) noexcept {
@@ -50,6 +50,12 @@ class ClientInfo {
 
   ClientInfo(std::uint64_t id, std::shared_ptr<net::Mailbox> owner, std::int64_t born_ms) noexcept
       : id_(id), owner_(std::move(owner)), born_ms_(born_ms), active_ms_(born_ms) {}
+
+  /// Takes the owner, the age and the texts of `other`.
+  ClientInfo(std::uint64_t id, const ClientInfo& other)
+      : ClientInfo(id, other.owner_, other.born_ms_) {
+    texts_ = other.texts();
+  }
 
   std::uint64_t id() const noexcept { return id_; }
 
@@ -126,17 +132,16 @@ class ClientInfo {
   /// Runs `work` on the worker that owns the client of `client_info`, unless the client is gone by
   /// then.
   static void post(const std::shared_ptr<ClientInfo>& client_info,
-                   std::function<void(RespClient&)> work);
+                   std::function<void(RespConnection&)> work);
   /// Runs `work` for the client of each of `clients`, on the worker that owns it, then `done` on
   /// any thread.
   static void post_all(const std::vector<std::shared_ptr<ClientInfo>>& clients,
-                       const std::function<void(RespClient&)>& work, std::function<void()> done);
+                       const std::function<void(RespConnection&)>& work,
+                       std::function<void()> done);
   /// Only the owning worker may call this. `client` is null once it has disconnected.
-  void set_client(RespClient* client) noexcept { client_ = client; }
+  void set_client(RespConnection* client) noexcept { client_ = client; }
 
  private:
-  friend class ClientRegistry;
-
   const std::uint64_t id_;
   const std::shared_ptr<net::Mailbox> owner_;
   const std::int64_t born_ms_;
@@ -153,7 +158,7 @@ class ClientInfo {
   std::atomic<std::size_t> output_bytes_{0};
   mutable std::mutex mutex_;
   Texts texts_;
-  RespClient* client_ = nullptr;  // Only the owning worker uses it.
+  RespConnection* client_ = nullptr;  // Only the owning worker uses it.
 };
 
 class ClientRegistry {

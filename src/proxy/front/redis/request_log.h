@@ -17,7 +17,7 @@
 #include "proxy/front/peer.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/slow_log.h"
-#include "proxy/front/service.h"
+#include "proxy/front/service_options.h"
 
 namespace kvferry::front {
 

@@ -27,7 +27,7 @@ void RespBlocking::send(const redis::Request& request) {
     return;
   }
   if (is_dismissed_ && awaits_element(request.command.id)) {
-    connection_.close_after_reply();
+    connection_.session().stop_input();
     return;
   }
   if (!connection_.can_afford(request.command)) {

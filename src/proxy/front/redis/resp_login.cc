@@ -88,7 +88,7 @@ void RespLogin::reset() {
   connection_.client_info().edit_texts(
       [](ClientInfo::Texts& texts) { texts.user = acl::kDefaultName; });
   if (!is_authenticated_) {
-    connection_.start_login_timeout();
+    connection_.session().await_login(connection_.options().handshake_timeout);
   }
 }
 
@@ -156,7 +156,8 @@ void RespLogin::log_denial(std::string_view reason, std::string_view object, std
        .context = is_in_multi ? "multi" : "toplevel",
        .object = std::string(object),
        .user = std::string(user),
-       .client = client_line(connection_.client_info(), steady_ms(now))},
+       .client = client_line(connection_.client_info(), steady_ms(now),
+                             connection_.worker().sessions.piece_bytes())},
       now);
 }
 
@@ -192,7 +193,7 @@ bool RespLogin::import_state(const takeover::ClientState& state) {
   if (state.is_authenticated) {
     accept(state.user);
   } else if (!is_authenticated_) {
-    connection_.start_login_timeout();
+    connection_.session().await_login(connection_.options().handshake_timeout);
   }
   return true;
 }
@@ -206,7 +207,7 @@ void RespLogin::set_authenticated(bool is_authenticated) {
 void RespLogin::accept(std::string_view user) {
   set_authenticated(true);
   failures_ = 0;
-  connection_.cancel_login_timeout();
+  connection_.session().cancel_login_timeout();
   connection_.client_info().edit_texts(
       [user](ClientInfo::Texts& texts) { texts.user = user.empty() ? acl::kDefaultName : user; });
 }
@@ -289,14 +290,14 @@ Flow RespLogin::on_probe_reply(Call& call, std::string_view text, call::Failure 
       kLetIn, [text](std::string_view prefix) { return text.starts_with(prefix); }));
   call.is_hidden = is_authenticated_ || needs_login;  // The client did not send the PING.
   if (is_authenticated_) {
-    connection_.cancel_login_timeout();
-  } else if (connection_.is_open() && needs_login) {
-    connection_.start_login_timeout();
-  } else if (connection_.is_open()) {
-    connection_.close_after_reply();
+    connection_.session().cancel_login_timeout();
+  } else if (connection_.session().is_open() && needs_login) {
+    connection_.session().await_login(connection_.options().handshake_timeout);
+  } else if (connection_.session().is_open()) {
+    connection_.session().stop_input();
   }
-  return connection_.pass_uncounted(call,
-                                    whole_reply(text, memcache::ReplyCode::ServerError, failure));
+  return connection_.session().replies().take(
+      call, whole_reply(text, memcache::ReplyCode::ServerError, failure));
 }
 
 Flow RespLogin::on_login_reply(Call& call, std::string text, call::Failure failure) {
@@ -306,7 +307,7 @@ Flow RespLogin::on_login_reply(Call& call, std::string text, call::Failure failu
   if (logins == nullptr) {
     text = kNoPool;
     failure = call::outcome_unknown(call::FailureKind::Draining);
-  } else if (text.starts_with('+') && !connection_.is_closed()) {
+  } else if (text.starts_with('+') && !connection_.session().is_closed()) {
     open_backend_login(*logins, passthrough_->new_user, password);
     accept(passthrough_->user);
     if (passthrough_->finish) {

@@ -8,8 +8,7 @@
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
-#include "proxy/front/redis/resp_client.h"
-#include "proxy/front/session.h"
+#include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
 
@@ -145,8 +144,8 @@ class RespSubscriber::NotificationEar final : public call::Subscriber {
   SubscriptionHub* hub_;
 };
 
-RespSubscriber::RespSubscriber(Session& session, RespClient& client)
-    : session_(session),
+RespSubscriber::RespSubscriber(RespConnection& client)
+    : session_(client.session()),
       client_(client),
       charge_(client.worker().budget),
       awaited_charge_(client.worker().budget),
@@ -179,17 +178,17 @@ void RespSubscriber::recharge(std::string_view name) {
 }
 
 void RespSubscriber::deliver(call::MessageText& message) {
-  if (session_.phase_ != Session::Phase::Open || is_over_) [[unlikely]] {
+  if (!session_.is_open() || is_over_) [[unlikely]] {
     return;
   }
-  const std::size_t unread_bytes = session_.replies_.push(message.in(version_));
+  const std::size_t unread_bytes = session_.replies().push(message.in(version_));
   if (unread_bytes >= kOutputLimitBytesMin) [[unlikely]] {
     is_over_ = !client_.may_get_more(unread_bytes);
   }
 }
 
 bool RespSubscriber::may_hold(std::size_t held_bytes) {
-  const std::size_t behind_bytes = held_bytes + session_.replies_.unread_bytes();
+  const std::size_t behind_bytes = held_bytes + session_.replies().unread_bytes();
   is_over_ =
       is_over_ || (behind_bytes >= kOutputLimitBytesMin && !client_.may_get_more(behind_bytes));
   return !is_over_;
@@ -261,7 +260,7 @@ bool RespSubscriber::subscribe(ChannelKind kind, Names names, call::Target& targ
     ask_next();
   }
   if (is_waiting_) {
-    session_.hold(Session::kHub);
+    session_.hold(SessionPort::kHub);
   }
   return true;
 }
@@ -308,8 +307,8 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
   text.append(error);
-  if (session_.phase_ == Session::Phase::Open && !text.empty()) {
-    session_.write(text);
+  if (session_.is_open() && !text.empty()) {
+    session_.replies().write(text);
   }
   publish_counts();
   if (error.empty() && !unasked_.empty()) {
@@ -320,7 +319,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   unasked_.clear();
   is_waiting_ = false;
   awaited_charge_.set(0);
-  session_.unhold(Session::kHub);
+  session_.unhold(SessionPort::kHub);
 }
 
 void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& text) {

@@ -2,7 +2,7 @@
 //
 // SUBSCRIBE starts when all earlier requests are answered, and later ones wait for it. So no
 // message precedes its confirmation, and each request sees the mode that earlier ones have set.
-// Messages are written between whole replies (Session::push).
+// Messages are written between whole replies (ReplyQueue::push).
 //
 // If routes lead channels to several pools, the client has one HubSubscriber at the hub of each.
 // SUBSCRIBE asks the hubs in turn, and each one's confirmations are written when they arrive.
@@ -33,8 +33,8 @@ class Target;
 
 namespace kvferry::front {
 
-class RespClient;
-class Session;
+class RespConnection;
+class SessionPort;
 
 inline constexpr std::string_view kNoHubError =
     "ERR kvferry: this listener does not support subscriptions to this channel";
@@ -43,7 +43,7 @@ class RespSubscriber final : private RingNotifications::Sink {
  public:
   using Names = std::span<const std::string_view>;
 
-  RespSubscriber(Session& session, RespClient& client);
+  explicit RespSubscriber(RespConnection& client);
   ~RespSubscriber();
   RespSubscriber(const RespSubscriber&) = delete;
   RespSubscriber& operator=(const RespSubscriber&) = delete;
@@ -88,8 +88,8 @@ class RespSubscriber final : private RingNotifications::Sink {
   void on_joined(const call::Channel& channel);
   void on_subscribed(std::string_view error);
 
-  Session& session_;
-  RespClient& client_;
+  SessionPort& session_;
+  RespConnection& client_;
   std::vector<std::unique_ptr<HubSubscriber>> hub_subscribers_;
   std::unique_ptr<NotificationEar> notification_subscriber_;
   std::unique_ptr<RingNotifications> notifications_;  // It is made on first use.

@@ -105,7 +105,7 @@ void RingNotifications::forget(call::ChannelKind kind, std::string_view name) {
 }
 
 void RingNotifications::advance() {
-  if (!client_.is_open()) {
+  if (!client_.session().is_open()) {
     return;
   }
   for (; !held_.empty(); held_.pop_front(), visited_ -= std::min<std::size_t>(visited_, 1)) {

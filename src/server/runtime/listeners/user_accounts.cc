@@ -6,7 +6,7 @@
 
 #include "config/access_reader.h"
 #include "core/base/file.h"
-#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -69,7 +69,7 @@ void UserAccounts::replace(acl::UserList users) {
     const bool is_subscribed = client_info->subscriptions() != std::array<std::uint32_t, 3>{};
     if (is_subscribed || now->find(client_info->texts().user) == nullptr) {
       front::ClientInfo::post(client_info,
-                              [](front::RespClient& client) { client.follow_rules(); });
+                              [](front::RespConnection& client) { client.follow_rules(); });
     }
   }
 }

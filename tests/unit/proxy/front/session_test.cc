@@ -1,7 +1,7 @@
 // Order of replies, local commands, and what is hidden.
 #include "proxy/front/session.h"
 
-#include "proxy/front/binary_refusal.h"
+#include "proxy/front/memcache/binary_refusal.h"
 #include "tests/unit/proxy/front/session_rig.h"
 
 namespace kvferry::front::session_test {

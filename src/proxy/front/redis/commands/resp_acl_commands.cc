@@ -9,7 +9,7 @@
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/commands/resp_handlers.h"
 #include "proxy/front/redis/resp_access.h"
-#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
 
@@ -32,7 +32,7 @@ void acl_in_passthrough(const CommandContext& context, CommandArgs args, ReplyWr
 
 /// Makes every connection of `user` check its rules again, and close if it has lost its access.
 void revalidate_connections(const CommandContext& context, std::string_view user) {
-  const auto follow_rules = [](RespClient& client) { client.follow_rules(); };
+  const auto follow_rules = [](RespConnection& client) { client.follow_rules(); };
   for (const auto& client_info : context.worker.clients->list()) {
     if (client_info.get() != &context.client_info && client_info->texts().user == user) {
       ClientInfo::post(client_info, follow_rules);

@@ -14,7 +14,8 @@
 #include "proxy/front/redis/client_list.h"
 #include "proxy/front/redis/client_registry.h"
 #include "proxy/front/redis/console.h"
-#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_blocking.h"
+#include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
 
@@ -70,8 +71,9 @@ void client_set_info(const CommandContext& context, CommandArgs args, ReplyWrite
 
 void client_info(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   context.connection.publish_buffer_sizes();
-  reply.verbatim("txt",
-                 client_line(context.client_info, steady_ms(context.worker.loop.now())) + "\n");
+  reply.verbatim("txt", client_line(context.client_info, steady_ms(context.worker.loop.now()),
+                                    context.worker.sessions.piece_bytes()) +
+                            "\n");
 }
 
 using Clients = std::vector<std::shared_ptr<ClientInfo>>;
@@ -87,13 +89,13 @@ Clients clients_within(const ClientRegistry& registry, const Reach& reach) {
 /// Returns one line for each client of the given type. A non-empty `ids` restricts the list
 /// further.
 std::string list_clients(const Clients& clients, const std::vector<std::uint64_t>& ids,
-                         ClientFilter::Type type, std::int64_t now_ms) {
+                         ClientFilter::Type type, std::int64_t now_ms, std::size_t session_bytes) {
   const ClientFilter filter{.type = type};
   std::string text;
   for (const auto& client_info : clients) {
     const bool is_named = ids.empty() || std::ranges::find(ids, client_info->id()) != ids.end();
     if (is_named && filter.matches(*client_info, now_ms)) {
-      text.append(client_line(*client_info, now_ms)).append("\n");
+      text.append(client_line(*client_info, now_ms, session_bytes)).append("\n");
     }
   }
   return text;
@@ -123,13 +125,15 @@ void client_list(const CommandContext& context, CommandArgs args, ReplyWriter& r
   ClientRegistry* const clients = context.worker.clients;
   // Each worker first publishes the buffer sizes of its clients.
   ClientInfo::post_all(
-      clients->list(), [](RespClient& client) { client.note_buffers(); },
+      clients->list(), [](RespConnection& client) { client.note_buffers(); },
       [clients, reach = context.reach(), ids, type = filter.type,
        now_ms = steady_ms(context.worker.loop.now()), version = context.version,
+       session_bytes = context.worker.sessions.piece_bytes(),
        later = context.defer_to_any_thread()] {
         std::string text;
         ReplyWriter(version, text)
-            .verbatim("txt", list_clients(clients_within(*clients, reach), ids, type, now_ms));
+            .verbatim("txt", list_clients(clients_within(*clients, reach), ids, type, now_ms,
+                                          session_bytes));
         later->answer(std::move(text));
       });
 }
@@ -141,7 +145,8 @@ std::int64_t kill_others(const CommandContext& context, const ClientFilter& filt
   for (const auto& client_info : clients_within(*context.worker.clients, context.reach())) {
     if (client_info.get() != &context.client_info && filter.matches(*client_info, now_ms)) {
       ++count;
-      ClientInfo::post(client_info, [](RespClient& client) { client.kill(); });
+      ClientInfo::post(client_info,
+                       [](RespConnection& client) { client.session().abort("normal"); });
     }
   }
   return count;
@@ -222,8 +227,7 @@ void client_unblock(const CommandContext& context, CommandArgs args, ReplyWriter
     const call::Unblocking how = is_error ? call::Unblocking::Error : call::Unblocking::Timeout;
     // The reply is sent after the other client's worker and its backend have answered.
     const auto answer = std::make_shared<UnblockAnswer>(context.defer_to_any_thread());
-    ClientInfo::post(other,
-                     [how, answer](RespClient& client) { client.blocking().unblock(how, answer); });
+    ClientInfo::post(other, [how, answer](RespConnection& client) { client.unblock(how, answer); });
   }
 }
 
@@ -252,7 +256,8 @@ void client_pause(const CommandContext& context, CommandArgs args, ReplyWriter& 
 void client_unpause(const CommandContext& context, CommandArgs /*args*/, ReplyWriter& reply) {
   context.worker.console->pause.unpause();
   ClientInfo::post_all(
-      context.worker.clients->list(), [](RespClient& client) { client.end_pause(); }, [] {});
+      context.worker.clients->list(),
+      [](RespConnection& client) { client.session().unhold(SessionPort::kPaused); }, [] {});
   reply.simple("OK");
 }
 

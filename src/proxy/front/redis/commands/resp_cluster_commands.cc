@@ -249,7 +249,7 @@ bool is_slot(std::int64_t number) {
 /// Scans all keys for those in `slot`. The client's later requests wait until the scan ends.
 void scan_slot(const CommandContext& context, std::uint16_t slot, std::size_t keys_max,
                std::function<std::string(const std::vector<std::string>&)> compose) {
-  const Service& service = context.service;
+  const SessionHost& service = context.service;
   RedisHost* const host = context.worker.redis_host;
   const auto is_wanted = [host, slot](std::string_view key) {
     return host != nullptr && host->key_slot(key) == slot;

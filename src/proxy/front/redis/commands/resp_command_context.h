@@ -20,7 +20,7 @@
 #include "core/protocol/resp/reply_writer.h"
 #include "proxy/front/redis/later_reply.h"
 #include "proxy/front/redis/resp_access.h"
-#include "proxy/front/service.h"
+#include "proxy/front/session_host.h"
 
 namespace kvferry::front {
 
@@ -64,7 +64,7 @@ class ConnectionControl {
 
 /// The state of the connection that sent a command, and the services of its worker.
 struct CommandContext {
-  const Service& service;
+  const SessionHost& service;
   const ServiceContext& worker;
   const RespOptions& options;
   const RespAccess& access;

@@ -1,5 +1,5 @@
 // The index of all command handlers. Commands that drive the connection's own state machine (AUTH,
-// HELLO, SELECT, MULTI, SUBSCRIBE and similar) are not in it; RespClient runs those itself.
+// HELLO, SELECT, MULTI, SUBSCRIBE and similar) are not in it; resp_state_commands.h has those.
 //
 // Threads: Any thread may call these functions. The handlers that they return are static.
 #pragma once

@@ -13,35 +13,42 @@
 
 namespace kvferry::front {
 
-RespClient::Tracking::Tracking(RespClient& client)
+RespTracking::RespTracking(RespConnection& client, const RespLogin& login,
+                           const RespBlocking& blocking)
     : client_(client),
+      login_(login),
+      blocking_(blocking),
       watch_(*this),
-      task_(net::Task::Callback::to<&Tracking::run_task>(this)),
-      rules_seen_(client.login_.access().changes()) {
+      task_(net::Task::Callback::to<&RespTracking::run_task>(this)),
+      rules_seen_(login.access().changes()) {
   client_.stats().resp.tracking_clients.add(1);
 }
 
-RespClient::Tracking::~Tracking() {
+RespTracking::~RespTracking() {
+  client_.client_info().edit_texts([](ClientInfo::Texts& texts) {
+    texts.tracking_flags.clear();
+    texts.redirect = -1;
+  });
   client_.stats().resp.tracking_clients.sub(1);
   client_.stats().resp.tracking_prefixes.sub(mode_.prefixes.size());
 }
 
 /// Returns the target of the client's requests, apart from a slow lane, or null if it is gone.
-call::Target* RespClient::Tracking::home_target() const {
-  if (client_.login_.is_passthrough()) {
-    const call::RedisLoginPtr& login = client_.login_.backend_login();
+call::Target* RespTracking::home_target() const {
+  if (login_.is_passthrough()) {
+    const call::RedisLoginPtr& login = login_.backend_login();
     return login == nullptr ? nullptr : &login->target();
   }
-  const Service& service = client_.service_;
-  const std::string& pool = client_.login_.access().user().additions().pool;
-  return pool.empty() ? service.target_ : service.context_.commands.redis_pool(pool);
+  const SessionHost& host = client_.host();
+  const std::string& pool = login_.access().user().additions().pool;
+  return pool.empty() ? &host.target() : host.context().commands.redis_pool(pool);
 }
 
 /// Moves the watch to the present target. Returns the error text if that cannot be watched.
 ///
 /// With OPTIN, it accepts such a target, because libraries like rueidis ask for that mode on every
 /// connection. The watch then stays unbound, so each cached read is followed by its invalidation.
-std::string_view RespClient::Tracking::follow_target(const TrackingMode& mode) {
+std::string_view RespTracking::follow_target(const TrackingMode& mode) {
   call::Target* const target = home_target();
   if (target == watched_target_ && (watch_.is_bound() || (mode.is_opt_in && lacks_sources_))) {
     return {};
@@ -55,7 +62,7 @@ std::string_view RespClient::Tracking::follow_target(const TrackingMode& mode) {
   return mode.is_opt_in ? std::string_view() : error;
 }
 
-std::string_view RespClient::Tracking::prepare(const TrackingMode& mode) {
+std::string_view RespTracking::prepare(const TrackingMode& mode) {
   const auto scope = mode.is_broadcast ? call::WatchScope::AllKeys : call::WatchScope::WatchedKeys;
   if (std::exchange(scope_, scope) != scope) {
     watch_.bind(nullptr, scope_);
@@ -64,15 +71,15 @@ std::string_view RespClient::Tracking::prepare(const TrackingMode& mode) {
   return error.empty() ? watch_.refusal() : error;
 }
 
-bool RespClient::Tracking::holds_for_start() {
+bool RespTracking::holds_for_start() {
   is_holding_ = watch_.is_starting();
   if (is_holding_) {
-    client_.session_.hold(Session::kHub);
+    client_.session().hold(SessionPort::kHub);
   }
   return is_holding_;
 }
 
-void RespClient::Tracking::set_mode(TrackingMode mode) {
+void RespTracking::set_mode(TrackingMode mode) {
   client_.stats().resp.tracking_prefixes.add(mode.prefixes.size());
   client_.stats().resp.tracking_prefixes.sub(mode_.prefixes.size());
   mode_ = std::move(mode);
@@ -80,8 +87,8 @@ void RespClient::Tracking::set_mode(TrackingMode mode) {
   publish_mode();
 }
 
-void RespClient::Tracking::publish_mode() const {
-  client_.client_info_->edit_texts([this](ClientInfo::Texts& texts) {
+void RespTracking::publish_mode() const {
+  client_.client_info().edit_texts([this](ClientInfo::Texts& texts) {
     texts.tracking_flags.assign("t")
         .append(is_redirect_broken_ ? "R" : "")
         .append(mode_.is_broadcast ? "B" : "");
@@ -91,7 +98,7 @@ void RespClient::Tracking::publish_mode() const {
 
 /// Calls `visit(use, key)` for each key that matters to tracking, and once for a flush.
 template <typename Visit>
-void RespClient::Tracking::for_each_key(const redis::Request& request, Visit visit) {
+void RespTracking::for_each_key(const redis::Request& request, Visit visit) {
   const KeyUse use = key_use_of(request);
   const bool is_read = use == KeyUse::Read || use == KeyUse::BlockingRead;
   const bool is_cached =
@@ -106,7 +113,7 @@ void RespClient::Tracking::for_each_key(const redis::Request& request, Visit vis
   }
 }
 
-void RespClient::Tracking::begin_call(call::Call& call) {
+void RespTracking::begin_call(call::Call& call) {
   // A replica or a near cache could return a value whose change has already been reported.
   call.origin.needs_primary = true;
   call.origin.is_tracked = true;
@@ -115,15 +122,15 @@ void RespClient::Tracking::begin_call(call::Call& call) {
   }
 }
 
-void RespClient::Tracking::on_request(call::Call& call, const redis::Request& request) {
-  if (!mode_.is_on || client_.is_in_multi()) {
+void RespTracking::on_request(call::Call& call, const redis::Request& request) {
+  if (!mode_.is_on) {
     return;
   }
   begin_call(call);
   for_each_key(request, [this](KeyUse use, std::string_view key) { use_key(use, key); });
 }
 
-void RespClient::Tracking::on_queued(const redis::Request& request) {
+void RespTracking::on_queued(const redis::Request& request) {
   for_each_key(request, [this](KeyUse use, std::string_view key) {
     // Nothing blocks in a transaction, and the errors of its commands are not seen here.
     const KeyUse queued_use = use == KeyUse::BlockingRead   ? KeyUse::Read
@@ -133,7 +140,7 @@ void RespClient::Tracking::on_queued(const redis::Request& request) {
   });
 }
 
-void RespClient::Tracking::on_exec(call::Call& call) {
+void RespTracking::on_exec(call::Call& call) {
   if (!mode_.is_on) {
     return;
   }
@@ -143,7 +150,7 @@ void RespClient::Tracking::on_exec(call::Call& call) {
   }
 }
 
-void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
+void RespTracking::use_key(KeyUse use, std::string_view key) {
   if (use == KeyUse::Flush) {
     on_all_changed();
     return;
@@ -166,7 +173,7 @@ void RespClient::Tracking::use_key(KeyUse use, std::string_view key) {
 /// The server's report may arrive after the reply, when the client could already have read its own
 /// cache. The reports do not name the writer, so NOLOOP can only hide a write by ending the watch,
 /// which is safe only if the client knows that the key has changed.
-void RespClient::Tracking::on_own_write(KeyUse use, std::string_view key) {
+void RespTracking::on_own_write(KeyUse use, std::string_view key) {
   if (mode_.is_broadcast) {
     if (!mode_.is_no_loop) {
       invalidate(key);
@@ -180,14 +187,13 @@ void RespClient::Tracking::on_own_write(KeyUse use, std::string_view key) {
   }
 }
 
-void RespClient::Tracking::on_dispatched(const redis::Command& command) {
-  if (is_default_reversed_ && !client_.is_put_off_ && !client_.is_in_multi() &&
-      !command.name.starts_with("client|")) {
+void RespTracking::on_dispatched(const redis::Command& command) {
+  if (is_default_reversed_ && !command.name.starts_with("client|")) {
     is_default_reversed_ = false;
   }
 }
 
-void RespClient::Tracking::on_reply(const call::Call& call, bool is_error) {
+void RespTracking::on_reply(const call::Call& call, bool is_error) {
   if (is_error && suppressed_at_ && call.origin.started <= *suppressed_at_) {
     on_all_changed();  // The failed write may have left a key unchanged and unwatched.
   }
@@ -197,7 +203,7 @@ void RespClient::Tracking::on_reply(const call::Call& call, bool is_error) {
 }
 
 /// Returns whether the key patterns of the client's user allow it to read `key`.
-bool RespClient::Tracking::may_read(std::string_view key) {
+bool RespTracking::may_read(std::string_view key) {
   // No rule can deny RESET, so only the key decides the result.
   const redis::Command& reset = redis::command(redis::Id::Reset);
   const std::array<std::string_view, 2> args = {reset.name, key};
@@ -205,20 +211,20 @@ bool RespClient::Tracking::may_read(std::string_view key) {
   checked_key_.add(1, redis::kAccessAccess);
   const acl::AccessRequest ask{.command = reset, .args = args, .keys = checked_key_};
   return std::ranges::any_of(
-      client_.login_.access().user().selectors(),
+      login_.access().user().selectors(),
       [&ask](const acl::Selector& selector) { return !selector.check(ask); });
 }
 
-void RespClient::Tracking::invalidate(std::string_view key) {
+void RespTracking::invalidate(std::string_view key) {
   queue_.add_key(key, loop().now());
   loop().defer(task_);
 }
 
-void RespClient::Tracking::on_key_changed(std::string_view key) {
+void RespTracking::on_key_changed(std::string_view key) {
   if (!mode_.is_on || (mode_.is_broadcast && !mode_.has_prefix_of(key))) {
     return;
   }
-  const std::uint64_t rules = client_.login_.access().changes();
+  const std::uint64_t rules = login_.access().changes();
   if (!mode_.is_broadcast || may_read(key)) {
     invalidate(key);
   } else if (std::exchange(rules_seen_, rules) != rules) {
@@ -226,14 +232,14 @@ void RespClient::Tracking::on_key_changed(std::string_view key) {
   }
 }
 
-void RespClient::Tracking::on_all_changed() {
+void RespTracking::on_all_changed() {
   if (mode_.is_on) {
     queue_.add_everything(loop().now());
   }
   loop().defer(task_);
 }
 
-void RespClient::Tracking::on_source_started() {
+void RespTracking::on_source_started() {
   if (mode_.is_broadcast) {
     on_all_changed();  // The client has moved to this source, and has missed changes meanwhile.
   }
@@ -242,25 +248,25 @@ void RespClient::Tracking::on_source_started() {
 
 /// It runs before the flush of the event-loop iteration, so a reply and the invalidations that
 /// waited for it leave in one write.
-void RespClient::Tracking::run_task() {
-  Session& session = client_.session_;
-  if (session.phase_ == Session::Phase::Dead) {
+void RespTracking::run_task() {
+  SessionPort& session = client_.session();
+  if (session.is_closed()) {
     return;
   }
   const bool is_watched = follow_target(mode_).empty();
   if (is_holding_ && !watch_.is_starting()) {
     is_holding_ = false;
-    session.unhold(Session::kHub);
+    session.unhold(SessionPort::kHub);
   }
   send_due();
-  if (mode_.is_on && !is_watched && session.phase_ == Session::Phase::Open) {
+  if (mode_.is_on && !is_watched && session.is_open()) {
     session.end();  // A client empties its cache when it loses the connection.
   }
 }
 
-void RespClient::Tracking::send_due() {
-  const call::Call* const oldest = client_.session_.replies_.oldest();
-  const bool is_blocked = client_.blocking_.is_blocked();
+void RespTracking::send_due() {
+  const call::Call* const oldest = client_.session().replies().oldest();
+  const bool is_blocked = blocking_.is_blocked();
   std::optional<base::SteadyTime> oldest_request;
   if (oldest != nullptr && !is_blocked) {
     oldest_request = oldest->origin.started;
@@ -275,20 +281,21 @@ void RespClient::Tracking::send_due() {
   }
 }
 
-void RespClient::Tracking::send(Invalidation invalidation) {
-  const bool has_pushes = client_.version_ == resp::Version::Three;
+void RespTracking::send(Invalidation invalidation) {
+  const bool has_pushes = client_.version() == resp::Version::Three;
   if (mode_.redirect == 0) {
     if (has_pushes) {
-      client_.push_tracking_message(invalidation.encode(client_.version_));
+      client_.push_tracking_message(invalidation.encode(client_.version()));
     }
     return;
   }
   if (const auto client_info = client_.worker().clients->find(mode_.redirect)) {
-    ClientInfo::post(client_info, [invalidation = std::move(invalidation)](RespClient& receiver) {
-      if (receiver.version_ == resp::Version::Three || receiver.is_subscribed()) {
-        receiver.push_tracking_message(invalidation.encode(receiver.version_));
-      }
-    });
+    ClientInfo::post(client_info,
+                     [invalidation = std::move(invalidation)](RespConnection& receiver) {
+                       if (receiver.version() == resp::Version::Three || receiver.is_subscribed()) {
+                         receiver.push_tracking_message(invalidation.encode(receiver.version()));
+                       }
+                     });
     return;
   }
   if (!std::exchange(is_redirect_broken_, true)) {
@@ -296,7 +303,7 @@ void RespClient::Tracking::send(Invalidation invalidation) {
   }
   if (has_pushes) {
     std::string text;
-    resp::ReplyWriter writer(client_.version_, text);
+    resp::ReplyWriter writer(client_.version(), text);
     writer.push(2);
     writer.bulk("tracking-redir-broken");
     writer.integer(static_cast<std::int64_t>(mode_.redirect));

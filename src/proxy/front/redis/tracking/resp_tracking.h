@@ -1,4 +1,4 @@
-// RespClient::Tracking: the state of a client between CLIENT TRACKING ON and OFF.
+// RespTracking: the state of a client between CLIENT TRACKING ON and OFF.
 //
 //   request --on_request()--> KeyWatch --changed key--> InvalidationQueue --> the client,
 //                                                                             or its REDIRECT
@@ -23,19 +23,20 @@
 #include "core/net/loop.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/request.h"
-#include "proxy/front/redis/resp_client.h"
+#include "proxy/front/redis/resp_blocking.h"
+#include "proxy/front/redis/resp_login.h"
 #include "proxy/front/redis/tracking/invalidation_queue.h"
 #include "proxy/front/redis/tracking/key_use.h"
 #include "proxy/front/redis/tracking/tracking_mode.h"
 
 namespace kvferry::front {
 
-class RespClient::Tracking final : private call::ChangeListener {
+class RespTracking final : private call::ChangeListener {
  public:
-  explicit Tracking(RespClient& client);
-  Tracking(const Tracking&) = delete;
-  Tracking& operator=(const Tracking&) = delete;
-  ~Tracking();
+  RespTracking(RespConnection& client, const RespLogin& login, const RespBlocking& blocking);
+  RespTracking(const RespTracking&) = delete;
+  RespTracking& operator=(const RespTracking&) = delete;
+  ~RespTracking();
 
   /// Joins the sources that `mode` needs. Returns the error text if they cannot report changes.
   std::string_view prepare(const TrackingMode& mode);
@@ -50,14 +51,14 @@ class RespClient::Tracking final : private call::ChangeListener {
   void reverse_default() { is_default_reversed_ = true; }
   bool is_default_reversed() const { return is_default_reversed_; }
 
-  /// Call this before `call` is sent with `request`.
+  /// Call this before `call` is sent with `request`, unless a transaction is open.
   void on_request(call::Call& call, const redis::Request& request);
   void on_multi() { queued_.clear(); }
   /// `request` has joined the open transaction.
   void on_queued(const redis::Request& request);
   /// Call this before `call` is sent with EXEC.
   void on_exec(call::Call& call);
-  /// `command` has been dispatched.
+  /// `command` has been dispatched for the last time, and no transaction is open.
   void on_dispatched(const redis::Command& command);
   /// The last part of the reply to `call` has arrived.
   void on_reply(const call::Call& call, bool is_error);
@@ -91,7 +92,9 @@ class RespClient::Tracking final : private call::ChangeListener {
   void send(Invalidation invalidation);
   void publish_mode() const;
 
-  RespClient& client_;
+  RespConnection& client_;
+  const RespLogin& login_;
+  const RespBlocking& blocking_;
   TrackingMode mode_;
   call::KeyWatch watch_;
   const call::Target* watched_target_ = nullptr;  // It is only compared.

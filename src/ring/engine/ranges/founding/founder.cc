@@ -336,8 +336,9 @@ void Founder::on_trial(const SurveyResult& result) {
   const auto waited = now - needed_since_.value_or(now) - node_.timeouts.time_to_finish(now);
   // A founder that lacks the latest data would copy it while the range has no leader. It first lets
   // each voter have its turn, if one of them could begin at once.
-  const bool yields = !is_forced_ && has_ready_voter(result, plan_) &&
-                      waited < tuning.election_timeout * kTimeoutsPerTurn * std::ssize(range_.voters);
+  const bool yields =
+      !is_forced_ && has_ready_voter(result, plan_) &&
+      waited < tuning.election_timeout * kTimeoutsPerTurn * std::ssize(range_.voters);
   if (is_busy && waited < tuning.election_timeout) {
     retry_after(kAnnounceIntervalMin);
   } else if (plan_.awaited != 0 || (can_elect && has_leader) || yields) {

@@ -78,10 +78,10 @@ TEST_F(ClientListTest, InvalidFiltersGetTheErrorsOfRedis) {
 
 TEST_F(ClientListTest, TheLineShowsAgeIdleTimeAndFlags) {
   client_info_.note_command(0, 4000);
-  EXPECT_THAT(client_line(client_info_, 6000), testing::HasSubstr(" age=5 idle=2 flags=N "));
+  EXPECT_THAT(client_line(client_info_, 6000, 0), testing::HasSubstr(" age=5 idle=2 flags=N "));
   client_info_.note_queued(2);
   client_info_.note_subscriptions({1, 0, 0});
-  EXPECT_THAT(client_line(client_info_, 6000),
+  EXPECT_THAT(client_line(client_info_, 6000, 0),
               testing::HasSubstr(" flags=Px db=0 sub=1 psub=0 ssub=0 multi=2 "));
 }
 

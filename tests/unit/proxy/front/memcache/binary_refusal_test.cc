@@ -1,4 +1,4 @@
-#include "proxy/front/binary_refusal.h"
+#include "proxy/front/memcache/binary_refusal.h"
 
 #include <gtest/gtest.h>
 

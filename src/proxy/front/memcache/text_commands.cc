@@ -1,4 +1,4 @@
-// The memcached text commands without a key, which the session mostly answers itself, and the
+// The memcached text commands without a key, which kvferry mostly answers itself, and the
 // login.
 #include <charconv>
 #include <string>
@@ -6,7 +6,7 @@
 #include "core/protocol/memcache/reply_lines.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "proxy/front/admin_commands.h"
-#include "proxy/front/session.h"
+#include "proxy/front/memcache/text_client.h"
 
 namespace kvferry::front {
 
@@ -42,22 +42,22 @@ bool is_dump(const memcache::Request& request) {
 
 }  // namespace
 
-void Session::answer_locally(const memcache::Request& request) {
+void TextClient::answer_locally(const memcache::Request& request) {
   switch (request.command) {
     case memcache::Command::Mn:
-      answer_with("MN\r\n", ReplyCode::MetaMn);
+      session_.answer_with("MN\r\n", ReplyCode::MetaMn);
       return;
     case memcache::Command::Version: {
       std::string line = "VERSION ";
-      line.append(service_.context_.commands.version()).append("\r\n");
-      answer_with(line, ReplyCode::Version);
+      line.append(host_.context().commands.version()).append("\r\n");
+      session_.answer_with(line, ReplyCode::Version);
       return;
     }
     case memcache::Command::Quit:
-      if (!arguments_of(request).empty() && !service_.options_.quits_with_words) {
+      if (!arguments_of(request).empty() && !host_.options().quits_with_words) {
         break;  // Any argument is an error, even noreply.
       }
-      stop_input(Framing::Intact);
+      session_.stop_input();
       return;
     case memcache::Command::Stats:
       answer_stats(arguments_of(request));
@@ -66,95 +66,90 @@ void Session::answer_locally(const memcache::Request& request) {
       set_verbosity(request);
       return;
     case memcache::Command::LruCrawler:
-      if (is_dump(request) && service_.options_.allows_admin) {
-        service_.target_->send(make_call(request), request);
+      if (is_dump(request) && host_.options().allows_admin) {
+        host_.target().send(make_call(request), request);
         return;
       }
       if (is_dump(request)) {
-        limit_wait_for_dump();
-      } else if (service_.options_.allows_admin && administer(request)) {
+        on_dump_failed();
+      } else if (host_.options().allows_admin && administer(request)) {
         return;
       }
       break;
     case memcache::Command::FlushAll:
       if (may_flush()) {
         report_admin_command(request.line_text());
-        service_.target_->send(make_call(request), request);
+        host_.target().send(make_call(request), request);
         return;
       }
       break;
     case memcache::Command::Watch:
-      watcher_ = Watcher::start_watch(*this, arguments_of(request),
-                                      /*is_pipelined=*/turn_requests_ > 1 || !replies_.empty());
+      watcher_ = Watcher::start_watch(session_, arguments_of(request));
       return;
     default:
-      if (service_.options_.allows_admin && administer(request)) {
+      if (host_.options().allows_admin && administer(request)) {
         return;
       }
       break;
   }
   if (!request.noreply || request.command == memcache::Command::Quit) {
-    answer_with(kErrorLine, ReplyCode::Error);
+    session_.answer_with(kErrorLine, ReplyCode::Error);
   }
 }
 
 /// Closes a client that stays silent after a failed dump. memcached-tool skips every line until
 /// END, so only a close ends its wait.
-void Session::limit_wait_for_dump() {
-  arm<&Session::end>(dump_timer_, kRefusedDumpWait);
-}
-
-bool Session::may_flush() const {
-  return service_.options_.allows_admin || service_.options_.allows_flush ||
-         (service_.options_.allows_local_flush && is_local(peer_));
+void TextClient::on_dump_failed() {
+  host_.arm<&SessionPort::end>(dump_timer_, &session_, kRefusedDumpWait);
 }
 
 /// These commands concern the cache, whichever pool the listener serves.
-bool Session::administer(const memcache::Request& request) {
+bool TextClient::administer(const memcache::Request& request) {
   std::string reply;
-  if (service_.reach_of(nullptr).lacks(kCacheName) ||
-      !service_.context_.commands.administer(request, reply)) {
+  if (host_.reach_of(nullptr).lacks(kCacheName) ||
+      !host_.context().commands.administer(request, reply)) {
     return false;
   }
   if (reply.empty() || memcache::find_reply_code(reply) == ReplyCode::Ok) {
     report_admin_command(request.line_text());
   }
   if (!request.noreply && !reply.empty()) {
-    answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok ? ReplyCode::Ok
-                                                                         : ReplyCode::Error);
+    session_.answer_with(reply, memcache::find_reply_code(reply) == ReplyCode::Ok
+                                    ? ReplyCode::Ok
+                                    : ReplyCode::Error);
   }
   return true;
 }
 
 /// A client logs in with a set (of any key) whose value is "user password". Until then its other
 /// requests get an error, and the connection stays open.
-void Session::authenticate(const memcache::Request& request) {
+void TextClient::authenticate(const memcache::Request& request) {
   if (request.command == memcache::Command::Quit) {
-    stop_input(Framing::Intact);
+    session_.stop_input();
     return;
   }
   if (request.command != memcache::Command::Set) {
-    answer_with(kUnauthenticatedLine, ReplyCode::ClientError);
+    session_.answer_with(kUnauthenticatedLine, ReplyCode::ClientError);
     return;
   }
   if (request.value.find(' ') == std::string_view::npos) {
-    answer_with("CLIENT_ERROR bad authentication token format\r\n", ReplyCode::ClientError);
+    session_.answer_with("CLIENT_ERROR bad authentication token format\r\n",
+                         ReplyCode::ClientError);
     return;
   }
   // A reload may have removed the listener's credentials, and then any login succeeds.
-  const auto& credentials = service_.options_.credentials;
-  is_locked_ = credentials != nullptr && !credentials->allow(request.value);
-  service_.stats_->authentications.add(1);
-  if (is_locked_) {
-    service_.stats_->authentications_failed.add(1);
-    answer_with("CLIENT_ERROR authentication failure\r\n", ReplyCode::ClientError);
+  const auto& credentials = host_.options().credentials;
+  set_locked(credentials != nullptr && !credentials->allow(request.value));
+  host_.stats().authentications.add(1);
+  if (is_locked()) {
+    host_.stats().authentications_failed.add(1);
+    session_.answer_with("CLIENT_ERROR authentication failure\r\n", ReplyCode::ClientError);
   } else {
-    parser_ = memcache::RequestParser(service_.options_.parser);
-    answer_with(memcache::kStored.text, memcache::kStored.code);
+    session_.answer_with(memcache::kStored.text, memcache::kStored.code);
   }
 }
 
-void Session::refuse_before_login(const memcache::ParseFailure& failure) {
+void TextClient::refuse_before_login(const memcache::ParseFailure& failure) {
   std::string_view line = kUnauthenticatedLine;
   if (failure.command == memcache::Command::Set) {
     if (failure.error == memcache::RequestError::TooLarge) {
@@ -163,57 +158,47 @@ void Session::refuse_before_login(const memcache::ParseFailure& failure) {
       line = "CLIENT_ERROR bad command line termination\r\n";
     }
   }
-  answer_with(line, ReplyCode::ClientError);
+  session_.answer_with(line, ReplyCode::ClientError);
 }
 
-call::Call* Session::begin_stats(std::string_view words) {
-  listed_.set_state(ConnectionState::RunningStats);
-  if (!service_.context_.commands.needs_store_stats(words)) {
-    return nullptr;
-  }
-  call::Call& call = begin_call();
-  call.command = memcache::Command::Stats;
-  return &call;
-}
-
-void Session::answer_stats(std::string_view words) {
+void TextClient::answer_stats(std::string_view words) {
   if (call::Call* const call = begin_stats(words)) {
-    service_.context_.commands.ask_store_for_stats(
+    host_.context().commands.ask_store_for_stats(
         words, call->origin,
         [call](std::string_view reply) { call::answer(*call, reply, ReplyCode::Other); });
     return;
   }
   std::string reply;
-  if (service_.compose_stats(words, reply)) {
+  if (host_.compose_stats(words, reply)) {
     if (is_stats_change(reply)) {
       report_admin_command("stats " + std::string(words));
     }
-    answer_with(reply, ReplyCode::Other);
+    session_.answer_with(reply, ReplyCode::Other);
   } else {
-    answer_with(kErrorLine, ReplyCode::Error);
+    session_.answer_with(kErrorLine, ReplyCode::Error);
   }
 }
 
-void Session::set_verbosity(const memcache::Request& request) {
+void TextClient::set_verbosity(const memcache::Request& request) {
   const std::string_view word = memcache::token_at(request.line_text(), 1);
   unsigned level = 0;
   const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), level);
   if (word.empty() || error != std::errc{} || end != word.data() + word.size()) {
     if (!request.noreply) {
-      answer_with(kBadLine, ReplyCode::ClientError);
+      session_.answer_with(kBadLine, ReplyCode::ClientError);
     }
     return;
   }
-  if (!service_.reach_of(nullptr).is_total()) {
+  if (!host_.reach_of(nullptr).is_total()) {
     if (!request.noreply) {
-      answer_with(kOutOfReachLine, ReplyCode::ClientError);
+      session_.answer_with(kOutOfReachLine, ReplyCode::ClientError);
     }
     return;
   }
   report_admin_command(request.line_text());
-  service_.context_.commands.set_verbosity(level);
+  host_.context().commands.set_verbosity(level);
   if (!request.noreply) {
-    answer_with("OK\r\n", ReplyCode::Ok);
+    session_.answer_with("OK\r\n", ReplyCode::Ok);
   }
 }
 

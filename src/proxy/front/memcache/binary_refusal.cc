@@ -1,9 +1,9 @@
-#include "proxy/front/binary_refusal.h"
+#include "proxy/front/memcache/binary_refusal.h"
 
 #include <algorithm>
 #include <array>
 
-#include "proxy/front/binary_reply.h"
+#include "proxy/front/memcache/binary_reply.h"
 
 namespace kvferry::front {
 

@@ -1,4 +1,4 @@
-#include "proxy/front/binary_client.h"
+#include "proxy/front/memcache/binary_client.h"
 
 #include <array>
 #include <climits>
@@ -6,7 +6,6 @@
 
 #include "core/protocol/memcache_binary/meta_request.h"
 #include "proxy/front/admin_commands.h"
-#include "proxy/front/service.h"
 
 namespace kvferry::front {
 
@@ -129,7 +128,7 @@ std::string compose_stats(Opcode opcode, std::uint32_t opaque, std::string_view 
 }  // namespace
 
 std::size_t BinaryClient::consume(std::string_view bytes) {
-  const auto parsed = memcache_binary::parse_request(bytes, service().options_.parser);
+  const auto parsed = memcache_binary::parse_request(bytes, host_.options().parser);
   if (parsed.is_need_more()) {
     return 0;
   }
@@ -140,17 +139,17 @@ std::size_t BinaryClient::consume(std::string_view bytes) {
   if (!dispatch(packet)) {
     return 0;
   }
-  session_.on_request_consumed();
+  session_.count_request();
+  session_.hold_if_full();
   return packet.size_bytes;
 }
 
 std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failure) {
   // The removal of the item must not overtake requests that wait for flash.
-  if (failure.error == RequestError::TooLarge && service().forget_ &&
-      session_.hold_if_outstanding()) {
+  if (failure.error == RequestError::TooLarge && host_.forget() && session_.hold_if_outstanding()) {
     return 0;
   }
-  service().stats_->parse_errors.add(1);
+  host_.stats().parse_errors.add(1);
   if (failure.error == RequestError::NoRequest) {
     session_.stop_input(Framing::Lost);
     return failure.size_bytes;
@@ -158,14 +157,14 @@ std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failur
   const Packet packet{.opcode = failure.opcode,
                       .order = memcache_binary::order_of(failure.opcode),
                       .opaque = failure.opaque};
-  if (session_.is_locked()) {
+  if (is_locked()) {
     refuse(packet, Status::AuthError);
-    session_.stop_input(Framing::Intact);
+    session_.stop_input();
     return failure.size_bytes;
   }
   session_.skip_input(failure.skip_bytes);
   if (failure.error == RequestError::TooLarge) {
-    service().report_large_value(failure.skip_bytes);
+    report_large_value(failure.skip_bytes);
     if (packet.order.plain == Opcode::Set) {
       delete_replaced_item(failure.key);
     }
@@ -180,28 +179,28 @@ std::size_t BinaryClient::on_failure(const memcache_binary::ParseFailure& failur
 
 /// Deletes a cache's old item after a set that was too large, so that no outdated value is served.
 void BinaryClient::delete_replaced_item(std::string_view key) {
-  if (service().forget_) {
-    service().forget_(key);
+  if (host_.forget()) {
+    host_.forget()(key);
     return;
   }
   const Packet packet{
       .opcode = Opcode::Delete, .order = memcache_binary::order_of(Opcode::Delete), .key = key};
   memcache::Request request;
-  if (const RespOptions& resp = service().options_.resp;
+  if (const RespOptions& resp = host_.options().resp;
       resp.is_ring && resp.serves_cache() &&
       memcache_binary::compose_text_request(packet, memcache_binary::KeyLimit::Wire,
-                                            service().binary_context().request_text(), request)) {
-    Call& call = session_.make_call(request);
+                                            host_.binary_context().request_text(), request)) {
+    Call& call = make_call(request);
     call.quiet = call::Quiet::All;
-    session_.send(call, request);
+    send(call, request);
   }
 }
 
 /// Returns false if the packet must wait. None of it is consumed then.
 bool BinaryClient::dispatch(const Packet& packet) {
-  if (session_.is_locked() && !is_allowed_before_login(packet.order)) [[unlikely]] {
+  if (is_locked() && !is_allowed_before_login(packet.order)) [[unlikely]] {
     refuse(packet, Status::AuthError);
-    session_.stop_input(Framing::Intact);
+    session_.stop_input();
     return true;
   }
   switch (packet.order.shape) {
@@ -212,11 +211,11 @@ bool BinaryClient::dispatch(const Packet& packet) {
       answer_locally(packet);
       return true;
     case Shape::Flush:
-      if (!session_.may_flush()) {
+      if (!may_flush()) {
         refuse(packet, Status::UnknownCommand);
         return true;
       }
-      session_.report_admin_command("flush_all");
+      report_admin_command("flush_all");
       break;
     default:
       break;
@@ -224,71 +223,72 @@ bool BinaryClient::dispatch(const Packet& packet) {
   if (!packet.has_complete_value && session_.hold_if_outstanding()) [[unlikely]] {
     return false;
   }
-  send(packet);
+  forward(packet);
   return true;
 }
 
-void BinaryClient::send(const Packet& packet) {
-  BinaryContext& context = service().binary_context();
-  const auto key_limit = service().options_.words == memcache::ErrorWords::Store
+void BinaryClient::forward(const Packet& packet) {
+  BinaryContext& context = host_.binary_context();
+  const auto key_limit = host_.options().words == memcache::ErrorWords::Store
                              ? memcache_binary::KeyLimit::Decoded
                              : memcache_binary::KeyLimit::Wire;
-  const bool is_refused = service().context_.budget.is_exhausted_for(session_.outstanding());
+  const bool is_refused = host_.context().budget.is_exhausted_for(session_.replies().size());
   memcache::Request request;
   if (is_refused || !memcache_binary::compose_text_request(
                         packet, key_limit, context.request_text(), request)) [[unlikely]] {
     if (is_refused) {
-      service().stats_->memory_refusals.add(1);
+      host_.stats().memory_refusals.add(1);
     }
     session_.skip_input(packet.has_complete_value ? 0 : packet.value_bytes);
     refuse(packet, is_refused ? Status::OutOfMemory : Status::InvalidArguments);
     return;
   }
-  service().stats_->requests[static_cast<std::size_t>(request.command)].add(1);
-  Call& call = session_.make_call(request);
-  call.sink = &context.open_reply(session_, packet);
+  host_.stats().requests[static_cast<std::size_t>(request.command)].add(1);
+  Call& call = make_call(request);
+  call.sink = &context.open_reply(*this, packet);
   if (packet.order.is_quiet) {
     call.quiet = quiet_of(request);
   }
   if (packet.has_complete_value) [[likely]] {
-    session_.send(call, request);
+    send(call, request);
   } else {
     streamed_opcode_ = packet.opcode;
     streamed_opaque_ = packet.opaque;
-    session_.send_streamed(call, request, packet.value_bytes);
+    // The target expects a line end behind the value, which a binary client does not send.
+    send_streamed(call, request, packet.value_bytes, kValueEnd);
   }
   context.shrink_request_text();
 }
 
-void BinaryClient::report_late_value() {
+void BinaryClient::report_late_body(const Call& /*call*/) {
   std::string text;
   compose_binary_text(text, streamed_opcode_, streamed_opaque_, Status::InternalError,
                       kLateBodyText);
-  session_.write(text);
+  session_.replies().write(text);
 }
 
 void BinaryClient::answer_locally(const Packet& packet) {
-  service().stats_->requests[static_cast<std::size_t>(command_of(packet.order.plain))].add(1);
+  host_.stats().requests[static_cast<std::size_t>(command_of(packet.order.plain))].add(1);
   switch (packet.order.plain) {
     case Opcode::Noop:
       answer(packet, Status::Ok, {}, ReplyCode::MetaMn);
       return;
     case Opcode::Version:
-      answer(packet, Status::Ok, service().context_.commands.version(), ReplyCode::Version);
+      answer(packet, Status::Ok, host_.context().commands.version(), ReplyCode::Version);
       return;
     case Opcode::Quit:
       if (!packet.order.is_quiet) {
         answer(packet, Status::Ok, {}, ReplyCode::Ok);
       }
-      session_.stop_input(Framing::Intact);
+      session_.stop_input();
       return;
     case Opcode::Verbosity:
-      if (!service().reach_of(nullptr).is_total()) {
+      if (!host_.reach_of(nullptr).is_total()) {
         refuse(packet, Status::AuthError);
         return;
       }
-      session_.report_admin_command("verbosity");
-      service().context_.commands.set_verbosity(
+      report_admin_command("verbosity");
+      host_.context().commands.set_verbosity(
           memcache_binary::read_big_endian<std::uint32_t>(packet.extras));
       answer(packet, Status::Ok, {}, ReplyCode::Ok);
       return;
@@ -303,7 +303,7 @@ void BinaryClient::answer_locally(const Packet& packet) {
 
 void BinaryClient::answer(const Packet& packet, Status status, std::string_view text,
                           ReplyCode code) {
-  std::string& bytes = service().binary_context().reply_text();
+  std::string& bytes = host_.binary_context().reply_text();
   compose_binary_text(bytes, packet.opcode, packet.opaque, status, text);
   session_.answer_with(bytes, code);
 }
@@ -313,8 +313,8 @@ void BinaryClient::refuse(const Packet& packet, Status status) {
 }
 
 void BinaryClient::answer_stats(const Packet& packet) {
-  if (Call* const call = session_.begin_stats(packet.key)) {
-    service().context_.commands.ask_store_for_stats(
+  if (Call* const call = begin_stats(packet.key)) {
+    host_.context().commands.ask_store_for_stats(
         packet.key, call->origin,
         [call, opcode = packet.opcode, opaque = packet.opaque](std::string_view reply) {
           call::answer(*call, compose_stats(opcode, opaque, reply), ReplyCode::Other);
@@ -322,13 +322,13 @@ void BinaryClient::answer_stats(const Packet& packet) {
     return;
   }
   std::string reply;
-  if (!service().compose_stats(packet.key, reply) ||
+  if (!host_.compose_stats(packet.key, reply) ||
       memcache::is_error(memcache::find_reply_code(reply))) {
     refuse(packet, Status::NotFound);
     return;
   }
   if (is_stats_change(reply)) {
-    session_.report_admin_command("stats " + std::string(packet.key));
+    report_admin_command("stats " + std::string(packet.key));
   }
   session_.answer_with(compose_stats(packet.opcode, packet.opaque, reply), ReplyCode::Other);
 }
@@ -337,9 +337,9 @@ void BinaryClient::answer_stats(const Packet& packet) {
 /// unknown command, as in a memcached that was started without it.
 void BinaryClient::authenticate(const Packet& packet) {
   // A reload may have removed the listener's credentials, and then no client has to log in.
-  const auto& credentials = service().options_.credentials;
+  const auto& credentials = host_.options().credentials;
   if (credentials == nullptr) {
-    session_.set_locked(false);
+    set_locked(false);
     refuse(packet, Status::UnknownCommand);
     return;
   }
@@ -353,10 +353,10 @@ void BinaryClient::authenticate(const Packet& packet) {
   const bool is_refused =
       words.empty() || !(credentials->allow(words) ||
                          credentials->allow(credentials_of(packet.value, host_realm())));
-  session_.set_locked(is_refused);
-  service().stats_->authentications.add(1);
+  set_locked(is_refused);
+  host_.stats().authentications.add(1);
   if (is_refused) {
-    service().stats_->authentications_failed.add(1);
+    host_.stats().authentications_failed.add(1);
     refuse(packet, Status::AuthError);
     return;
   }

@@ -1,4 +1,4 @@
-#include "proxy/front/binary_reply.h"
+#include "proxy/front/memcache/binary_reply.h"
 
 #include <algorithm>
 
@@ -43,10 +43,10 @@ void BinaryContext::shrink_request_text() noexcept {
 }
 
 // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): `key_` is filled as far as it is used
-BinaryReply::BinaryReply(BinaryContext& context, call::ReplySink& session,
+BinaryReply::BinaryReply(BinaryContext& context, call::ReplySink& client,
                          const memcache_binary::Request& packet) noexcept
     : context_(context),
-      session_(session),
+      client_(client),
       opaque_(packet.opaque),
       opcode_(packet.opcode),
       order_(packet.order) {
@@ -77,17 +77,17 @@ Flow BinaryReply::on_reply(Call& call, const ReplyPart& part) {
   return part.is_last ? pass(call, part, {}) : Flow::Continue;
 }
 
-/// Passes `bytes` to the session as the next part. The last part destroys this object.
+/// Passes `bytes` to the client as the next part. The last part destroys this object.
 Flow BinaryReply::pass(Call& call, const ReplyPart& like, std::string_view bytes) {
   ReplyPart next = like;
   next.bytes = bytes;
   next.is_first = !has_begun_;
   has_begun_ = true;
-  call::ReplySink& session = session_;
+  call::ReplySink& client = client_;
   if (next.is_last) {
     context_.close_reply(*this);
   }
-  return session.on_reply(call, next);
+  return client.on_reply(call, next);
 }
 
 /// Parses the reply line, which is complete in the first part, and composes the response's header.

@@ -1,5 +1,5 @@
 // BinaryReply translates the meta reply to one call into a binary response, part by part, and
-// passes it to the session of a binary client.
+// passes it to the BinaryClient.
 //
 //   Line --announces a value--> Value --last byte--> End --last part--> (gone)
 //     |--announces a number--> Number --last part--> (gone)
@@ -33,13 +33,13 @@ void compose_binary_text(std::string& out, memcache_binary::Opcode opcode, std::
 
 class BinaryReply final : public call::ReplySink {
  public:
-  /// `session` receives the translated parts, and must outlive the call.
-  BinaryReply(BinaryContext& context, call::ReplySink& session,
+  /// `client` receives the translated parts, and must outlive the call.
+  BinaryReply(BinaryContext& context, call::ReplySink& client,
               const memcache_binary::Request& packet) noexcept;
 
   // call::ReplySink
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
-  void on_blocked(call::Call& call) override { session_.on_blocked(call); }
+  void on_blocked(call::Call& call) override { client_.on_blocked(call); }
 
  private:
   enum class Phase : std::uint8_t { Line, Value, Number, End };
@@ -53,7 +53,7 @@ class BinaryReply final : public call::ReplySink {
   call::Flow pass_broken(call::Call& call, const call::ReplyPart& part);
 
   BinaryContext& context_;
-  call::ReplySink& session_;
+  call::ReplySink& client_;
   std::uint64_t value_left_ = 0;  // Bytes of the value that have not arrived.
   std::uint64_t number_ = 0;      // The digits of an increment or decrement so far.
   std::uint64_t cas_ = 0;         // The CAS value that goes with number_.
@@ -61,7 +61,7 @@ class BinaryReply final : public call::ReplySink {
   memcache_binary::Opcode opcode_;
   memcache_binary::Order order_;
   Phase phase_ = Phase::Line;
-  bool has_begun_ = false;  // The session has received the first part.
+  bool has_begun_ = false;  // The client has received the first part.
   std::uint8_t key_bytes_ = 0;
   std::array<char, memcache::kKeyBytesMax> key_;  // Kept for opcodes that return the key.
 };
@@ -73,10 +73,9 @@ class BinaryContext {
   explicit BinaryContext(base::MemoryBudget& budget) : replies_(sizeof(BinaryReply), budget) {}
 
   /// Returns the sink for the call of `packet`. It closes itself with the last part of the reply.
-  BinaryReply& open_reply(call::ReplySink& session,
+  BinaryReply& open_reply(call::ReplySink& client,
                           const memcache_binary::Request& packet) noexcept {
-    return *std::construct_at(static_cast<BinaryReply*>(replies_.acquire()), *this, session,
-                              packet);
+    return *std::construct_at(static_cast<BinaryReply*>(replies_.acquire()), *this, client, packet);
   }
   void close_reply(BinaryReply& reply) noexcept {
     std::destroy_at(&reply);
