@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks that the index in tests/README.md names tests that exist, and leaves none of the API out.
+"""Checks that the index in tests/COMPATIBILITY.md names tests that exist, and leaves none of the API out.
 
 Usage: check_compatibility.py [ROOT]
 
@@ -15,7 +15,7 @@ import re
 import sys
 from pathlib import Path
 
-DOCUMENT = "tests/README.md"
+DOCUMENT = "tests/COMPATIBILITY.md"
 API = "docs/routelib.md"
 CASES = "tests/cases"
 CASE_FOLDERS = ("lua", "better/lua")

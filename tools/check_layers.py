@@ -8,6 +8,7 @@ docs/style.md, so that the document cannot drift from the check. Every problem i
 Exit status 0 when there is none. Notes (long files) do not fail.
 """
 
+import graphlib
 import re
 import sys
 from collections.abc import Iterator
@@ -19,6 +20,8 @@ FOLDER_FILES_MAX = 60
 SOURCE_SUFFIXES = {".h", ".cc"}
 # Folders whose C++ files get the checks that do not depend on modules.
 CODE_FOLDERS = ["include", "src", "tests", "fuzz", "bench"]
+# In these modules no include may run in a circle.
+LAYERED_MODULES = ["proxy/front", "proxy/backend"]
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
 PUBLIC_INCLUDE = re.compile(r"^\s*#\s*include\s+<kvferry/")
@@ -195,6 +198,19 @@ def check_folders(root):
             yield f"{name}:1: {count} files; the limit is {FOLDER_FILES_MAX}, so split the folder"
 
 
+def check_circles(src: Path, module: str) -> Iterator[str]:
+    """Checks that the files of `module` can be read in an order. A header and its source count as one."""
+    order: graphlib.TopologicalSorter[str] = graphlib.TopologicalSorter()
+    for file in sorted(path for path in (src / module).rglob("*") if path.suffix in SOURCE_SUFFIXES):
+        name = file.relative_to(src).with_suffix("").as_posix()
+        lines = file.read_text(encoding="utf-8").splitlines()
+        order.add(name, *sorted({match[1].removesuffix(".h") for match in map(INCLUDE.match, lines) if match} - {name}))
+    try:
+        order.prepare()
+    except graphlib.CycleError as error:
+        yield f"src/{module}:1: includes run in a circle: {' -> '.join(reversed(error.args[1]))}"
+
+
 def check_tree(root):
     """Returns (problems, notes), each a list of lines."""
     problems, notes = [], []
@@ -207,6 +223,7 @@ def check_tree(root):
         problems.append(f"docs/style.md:1: the table of modules has a cycle: {' -> '.join(cycle)}")
     problems += check_modules(root / "src", table)
     problems += check_folders(root)
+    problems += [problem for module in LAYERED_MODULES for problem in check_circles(root / "src", module)]
     problems += check_private_names(root, table)
     for folder in CODE_FOLDERS:
         for file in sorted((root / folder).rglob("*")):

@@ -28,7 +28,7 @@ def tree(tmp_path):
     put(tmp_path, "docs/routelib.md", "text\n\n### All names\n\n| where | functions of `mcp` |\n| both | `wait` `log` |\n\n## More\n\n| `no` |\n")
 
     def problems(*names):
-        put(tmp_path, "tests/README.md", "# T\n\n`free/text`\n\n| `wait`, `log` | %s |\n" % " ".join("`%s`" % name for name in names))
+        put(tmp_path, "tests/COMPATIBILITY.md", "# T\n\n`free/text`\n\n| `wait`, `log` | %s |\n" % " ".join("`%s`" % name for name in names))
         return check_compatibility.check_tree(tmp_path)
     problems.folder = tmp_path
     return problems
@@ -44,17 +44,17 @@ def test_tests_that_are_there(tree, name):
 
 @pytest.mark.parametrize("name", ["lua/wait/three", "lua/none/*", "Things.Sleep", "Rig.Work", "test_y.py", "test_x.py::test_that"])
 def test_tests_that_are_not_there(tree, name):
-    assert tree(*ALL_CASES, name) == ["tests/README.md:5: there is no test " + name]
+    assert tree(*ALL_CASES, name) == ["tests/COMPATIBILITY.md:5: there is no test " + name]
 
 
 def test_cases_that_nobody_names(tree):
-    assert tree("lua/wait/one") == ["tests/README.md:1: better/lua/more is not named",
-                                    "tests/README.md:1: lua/wait/two is not named"]
+    assert tree("lua/wait/one") == ["tests/COMPATIBILITY.md:1: better/lua/more is not named",
+                                    "tests/COMPATIBILITY.md:1: lua/wait/two is not named"]
 
 
 def test_functions_without_a_test(tree):
     put(tree.folder, "docs/routelib.md", "text\n\n### All names\n\n| both | `wait` `log` `sleep` |\n")
-    assert tree(*ALL_CASES) == ["tests/README.md:1: no test is named for the function sleep"]
+    assert tree(*ALL_CASES) == ["tests/COMPATIBILITY.md:1: no test is named for the function sleep"]
 
 
 def test_our_own_document():

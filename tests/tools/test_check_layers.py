@@ -177,3 +177,12 @@ def test_a_folder_holds_at_most_sixty_files(tree):
     assert problems(tree) == []
     put(tree, "src/pool/last.cc", "")
     assert problems(tree) == ["src/pool:1: 61 files; the limit is 60, so split the folder"]
+
+
+def test_a_circle_through_a_source_is_found(tree):
+    put(tree, "src/pool/a.h", '#include "pool/b.h"\n')
+    put(tree, "src/pool/a.cc", '#include "pool/a.h"\n')
+    put(tree, "src/pool/b.cc", '#include "pool/b.h"\n#include "base/c.h"\n')
+    assert not list(check_layers.check_circles(tree / "src", "pool"))
+    put(tree, "src/pool/b.cc", '#include "pool/a.h"\n')
+    assert list(check_layers.check_circles(tree / "src", "pool")) == ["src/pool:1: includes run in a circle: pool/a -> pool/b -> pool/a"]

@@ -228,7 +228,7 @@ struct Call {
   SharedRequest* shared_request = nullptr;  // Only for a sub-request of a route.
   ReplySink* outer_sink = nullptr;          // The original sink, while `sink` intercepts the reply.
   /// The number of pipelined requests in the call's bytes. Their replies are delivered as the parts
-  /// of one reply. A link to a Redis server counts it down (proxy/backend/link_resp.cc).
+  /// of one reply. A link to a Redis server counts it down (proxy/backend/link/link_resp.cc).
   std::uint32_t reply_count = 1;
   /// The bytes that an intercepting sink has charged for this call until it answers.
   std::uint32_t held_bytes = 0;

@@ -19,11 +19,6 @@ class Backoff {
     step_ = step_.count() == 0 ? min_ : std::min(step_ * 2, max_);
     return wait(random);
   }
-  /// Returns to the first step, for a failure that is expected to end soon, and returns its delay.
-  base::Millis on_absence(std::uint64_t random) noexcept {
-    step_ = min_;
-    return wait(random);
-  }
   /// Returns a delay for the current step without changing it.
   base::Millis wait(std::uint64_t random) const noexcept {
     const auto half = static_cast<std::uint64_t>(step_.count()) / 2;

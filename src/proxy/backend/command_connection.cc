@@ -41,30 +41,20 @@ std::string quote_reply(std::string_view reply) {
 CommandConnection::CommandConnection(net::Loop& loop, const Setup& setup)
     : loop_(loop),
       setup_(setup),
-      task_(net::Task::Callback::to<&CommandConnection::on_task>(this)),
-      timer_(net::Timer::Callback::to<&CommandConnection::on_timer>(this)) {
+      dialer_(loop, *this),
+      task_(net::Task::Callback::to<&CommandConnection::on_task>(this)) {
   memcached_parser_.start(true);
 }
 
 void CommandConnection::connect(const Endpoint& endpoint) {
-  KVF_CHECK(stream_ == nullptr && !has_connected_);
-  if (!endpoint.address.is_set()) {
-    fail_soon({base::ErrorCode::System,
-               "the host name has no address; check the name and the DNS resolver"});
-    return;
-  }
-  auto opened = loop_.connect(
-      endpoint.address,
-      {.keepalive = true,
-       .time_max = setup_.connect_timeout.value_or(setup_.timeout.value_or(2 * net::kNameWaitMax))},
-      *this);
-  if (!opened) {
-    fail_soon(std::move(opened).error());
-  } else if (endpoint.tls != nullptr && !(*opened)->start_tls(endpoint.tls, endpoint.host)) {
-    fail_soon({base::ErrorCode::System,
-               "cannot start TLS; check the server name in the pool's TLS settings"});
+  KVF_CHECK(!has_connected_);
+  const base::Millis time_max = current_timeout().value_or(2 * net::kNameWaitMax);
+  // The timeout starts with the first group.
+  if (auto dialed = dialer_.dial({endpoint.address, endpoint.tls, endpoint.host},
+                                 {.keepalive = true, .time_max = time_max}, {});
+      !dialed) {
+    fail_soon(std::move(dialed).error());
   } else {
-    stream_ = std::move(opened).value();
     is_redis_ = endpoint.protocol == Protocol::Redis;
     login_steps_.assign(endpoint.greeting.steps.begin(),
                         endpoint.greeting.steps.begin() + endpoint.greeting.step_count);
@@ -78,8 +68,8 @@ void CommandConnection::fail_soon(base::Error error) {
 }
 
 void CommandConnection::send(std::string_view commands) {
-  if (is_live_ && stream_ != nullptr && !commands.empty()) {
-    stream_->write(commands);
+  if (is_live_ && dialer_.has_socket() && !commands.empty()) {
+    dialer_.stream().write(commands);
     sent_bytes_ += commands.size();
   }
 }
@@ -95,32 +85,32 @@ void CommandConnection::expect(std::size_t count, base::Millis extra_time, OnRep
   if (was_idle) {
     waiting_since_ = loop_.now();
   }
-  if (!timer_.is_armed()) {
+  if (!dialer_.will_wake()) {
     arm_timer();
   }
 }
 
 void CommandConnection::set_timeout(std::optional<base::Millis> timeout) {
   setup_.timeout = timeout;
-  timer_.cancel();
+  dialer_.cancel_wake();
   arm_timer();
 }
 
 void CommandConnection::set_paused(bool is_paused) noexcept {
-  if (stream_ != nullptr && is_paused) {
-    stream_->pause_reading();
-  } else if (stream_ != nullptr) {
-    stream_->resume_reading();
+  if (dialer_.has_socket() && is_paused) {
+    dialer_.stream().pause_reading();
+  } else if (dialer_.has_socket()) {
+    dialer_.stream().resume_reading();
   }
 }
 
 void CommandConnection::abandon(bool lingers) noexcept {
   is_live_ = false;
-  timer_.cancel();
+  dialer_.cancel_wake();
   if (lingers) {
     wind_down();
   } else {
-    stream_.reset();
+    dialer_.close();
   }
 }
 
@@ -134,19 +124,20 @@ void CommandConnection::fail_groups() {
 }
 
 bool CommandConnection::wind_down() noexcept {
-  if (stream_ != nullptr && !is_half_closed_ && stream_->output_bytes() == 0) {
+  if (dialer_.has_socket() && !is_half_closed_ && dialer_.stream().output_bytes() == 0) {
     is_half_closed_ = true;
-    ::shutdown(stream_->fd(), SHUT_WR);
+    ::shutdown(dialer_.stream().fd(), SHUT_WR);
   }
-  return stream_ == nullptr;
+  return !dialer_.has_socket();
 }
 
 void CommandConnection::on_connected() {
   has_connected_ = true;
+  dialer_.set_up();
   if (setup_.limits_silence || setup_.connect_timeout) {
     waiting_since_ = loop_.now();
-    arm_timer();
   }
+  arm_timer();
   deliver();
 }
 
@@ -173,12 +164,12 @@ void CommandConnection::on_data(std::string_view bytes) {
 }
 
 void CommandConnection::on_end() {
-  stream_.reset();
+  dialer_.close();
   fail(base::ErrorCode::System, "the server closed the connection");
 }
 
 void CommandConnection::on_closed(int error) {
-  stream_.reset();
+  dialer_.close();
   fail(base::ErrorCode::System,
        (has_connected_ ? "the connection failed: " : "cannot connect: ") +
            (error == EPROTO ? "TLS error" : std::generic_category().message(error)));
@@ -336,12 +327,11 @@ CommandConnection::Framing CommandConnection::frame_memcached() {
 void CommandConnection::arm_timer() {
   if (const auto timeout = current_timeout(); is_live_ && timeout && !groups_.empty()) {
     // The timer rechecks after each timeout, because the extra time shrinks as replies arrive.
-    timer_due_ = std::min(waiting_since_ + extra_time_, loop_.now()) + *timeout;
-    loop_.timers().arm(timer_, timer_due_);
+    dialer_.wake_at(std::min(waiting_since_ + extra_time_, loop_.now()) + *timeout);
   }
 }
 
-void CommandConnection::on_timer() {
+void CommandConnection::on_wake() {
   const std::optional<base::Millis> timeout = current_timeout();
   if (groups_.empty() || !timeout) {
     return;
@@ -353,8 +343,9 @@ void CommandConnection::on_timer() {
   }
   // Extend the timeout once if this process was paused, because the reply may be waiting unread, or
   // the request may only just have left.
-  const bool was_paused = now - timer_due_ >= kOwnPauseMin && !has_forgiven_pause_;
-  if (setup_.limits_silence && (was_paused || (has_connected_ && stream_->has_waiting_input()))) {
+  const bool was_paused = now - dialer_.wakes_at() >= kOwnPauseMin && !has_forgiven_pause_;
+  if (setup_.limits_silence &&
+      (was_paused || (has_connected_ && dialer_.stream().has_waiting_input()))) {
     has_forgiven_pause_ = true;
     waiting_since_ = now;
     arm_timer();

@@ -28,6 +28,7 @@
 #include "core/net/loop.h"
 #include "core/protocol/memcache/any_reply_parser.h"
 #include "core/protocol/resp/reply_scanner.h"
+#include "proxy/backend/dialer.h"
 #include "proxy/backend/greeting.h"
 
 namespace kvferry::backend {
@@ -77,7 +78,7 @@ constexpr base::Millis time_for_bytes(std::uint64_t bytes) noexcept {
   return base::Millis(static_cast<std::int64_t>(bytes / kBytesPerMilli));
 }
 
-class CommandConnection final : private net::StreamHandler {
+class CommandConnection final : private DialerOwner {
  public:
   using OnReplies = base::Callback<void(Replies)>;
   /// The receiver must destroy or abandon() the connection. The code is Refused for the login,
@@ -142,8 +143,10 @@ class CommandConnection final : private net::StreamHandler {
   void on_data(std::string_view bytes) override;
   void on_end() override;
   void on_closed(int error) override;
+  void on_wait_over() override { on_wake(); }
+  void on_too_slow() override { on_wake(); }
+  void on_wake() override;
   void on_task();
-  void on_timer();
 
   void deliver();
   /// Takes the next reply from input_, and returns false if it is incomplete. Like
@@ -165,9 +168,8 @@ class CommandConnection final : private net::StreamHandler {
 
   net::Loop& loop_;
   Setup setup_;
-  net::StreamPtr stream_;
+  Dialer dialer_;
   net::Task task_;
-  net::Timer timer_;
   std::optional<base::Error> early_error_;  // Set by fail_soon().
   std::string refusal_;
   /// deliver() watches this to notice that a callback has destroyed the connection.
@@ -184,7 +186,6 @@ class CommandConnection final : private net::StreamHandler {
   std::size_t sent_bytes_ = 0;  // Of the group that is being composed.
   base::Millis extra_time_{0};  // The sum over groups_.
   base::SteadyTime waiting_since_{};
-  base::SteadyTime timer_due_{};
 
   std::string input_;
   std::size_t group_begin_ = 0;  // Three ascending offsets in input_.

@@ -1,140 +1,140 @@
-// Dialer: the phase of a link's connection, its greeting, and the back-off after a failure.
+// Dialer makes the outgoing connections to one server or peer, one at a time. It connects, starts
+// TLS, limits the time of an attempt, backs off, and keeps the input that is not consumed yet.
 //
-//   Down --on_dialed()--> Connecting --on_up()--> Up --on_idle()--> Idle
-//     ^                       ^--------- on_check() ----------------/
-//     \------------- on_closed(), from any phase
+//   Down --prepare()--> Preparing
+//     \                    |
+//      +------dial()-------+--> Connecting --set_up()--> Up --set_idle()--> Idle
+//                                   |                   |  ^                  |
+//                                check()          check()  set_up()        check()
+//                                   |                   v  |                  |
+//                                   +---------------> Checking <--------------+
 //
-// It has no socket and no timer. The Link does the I/O, and reports each event here.
+// close() leads from every stage to Down. The loop checks a host name before any byte is sent; see
+// net::NameGate. The owner receives the stream's events, and has its own rules for requests.
 //
-// Threads: one worker.
+// Lifetime: The loop and the owner must outlive it. The owner may not destroy it within feed().
+// Threads:  It is used on the loop's thread.
 #pragma once
 
-#include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstdint>
+#include <string_view>
 #include <utility>
 
-#include "core/base/check.h"
-#include "core/base/clock.h"
-#include "core/net/name_gate.h"
+#include "core/base/carry_buffer.h"
+#include "core/base/result.h"
+#include "core/net/loop.h"
 #include "proxy/backend/backoff.h"
-#include "proxy/backend/failure_text.h"
-#include "proxy/backend/greeting.h"
 
 namespace kvferry::backend {
 
-/// The shortest wait before reconnecting to a backend that has refused the credentials.
-inline constexpr base::Millis kCredentialsRetryMin{5000};
+/// A Dialer has one timer, whose meaning depends on the stage.
+class DialerOwner : public net::StreamHandler {
+ public:
+  /// The timer has fired in the stage Down or Preparing.
+  virtual void on_wait_over() = 0;
+  /// The timer has fired in the stage Connecting or Checking.
+  virtual void on_too_slow() = 0;
+  /// The timer has fired in the stage Idle or Up.
+  virtual void on_wake() = 0;
+  void on_end() override { on_closed(ECONNRESET); }
+
+ protected:
+  ~DialerOwner() = default;
+};
 
 class Dialer {
  public:
-  enum class Phase : std::uint8_t { Down, Connecting, Idle, Up };
+  enum class Stage : std::uint8_t {
+    Down,
+    Preparing,   // The owner waits for something that it needs first, such as an address.
+    Connecting,  // This includes the TLS handshake, and the owner's greeting.
+    Checking,    // The socket is open, but the owner waits for the reply to a check.
+    Idle,        // The connection has been unused for so long that it needs a check.
+    Up,
+  };
+  struct Destination {
+    const net::Address& address;    // It is unset while the host name has no address.
+    const net::TlsContextPtr& tls;  // It is null for plain text.
+    std::string_view host;          // The name that TLS verifies.
+  };
 
-  Dialer(base::Millis backoff_min, base::Millis backoff_max) noexcept
-      : backoff_(backoff_min, backoff_max) {}
+  Dialer(net::Loop& loop, DialerOwner& owner, Backoff backoff = {{}, {}})
+      : loop_(loop),
+        owner_(owner),
+        timer_(net::Timer::Callback::to<&Dialer::on_timer>(this)),
+        backoff_(backoff) {}
 
-  Phase phase() const noexcept { return phase_; }
-  bool is_connected() const noexcept { return phase_ >= Phase::Idle; }
-  /// Whether it is Connecting on an open socket, and awaits the reply to a check.
-  bool is_checking() const noexcept { return is_checking_; }
-  /// Whether it is Down, and waits for a slot under connect_rate.
-  bool awaits_turn() const noexcept { return awaits_turn_; }
-  /// Whether this connection has delivered a reply.
-  bool is_proven() const noexcept { return is_proven_; }
+  Stage stage() const noexcept { return stage_; }
+  bool is_up() const noexcept { return stage_ == Stage::Up; }
+  /// Whether requests may have been sent, which is so in the stages Idle and Up.
+  bool is_connected() const noexcept { return stage_ >= Stage::Idle; }
+  bool has_socket() const noexcept { return stage_ >= Stage::Connecting; }
+  /// Requires has_socket().
+  net::Stream& stream() const noexcept { return *stream_; }
+  /// Returns when the connection first reached the stage Up.
   base::SteadyTime connected_at() const noexcept { return connected_at_; }
+  /// Whether set_proven() was called on this connection.
+  bool is_proven() const noexcept { return is_proven_; }
 
-  void set_awaits_turn(bool awaits) noexcept { awaits_turn_ = awaits; }
-  void on_dialed(const Greeting& greeting) {
-    KVF_DCHECK(phase_ == Phase::Down);  // A second socket would mix two streams of replies.
-    phase_ = Phase::Connecting;
-    is_proven_ = false;
-    steps_ = greeting.steps;
-    step_count_ = greeting.step_count;
-    step_ = 0;
-    password_version_ = greeting.password.version();
-  }
-  void on_check() noexcept {
-    KVF_DCHECK(is_connected());
-    phase_ = Phase::Connecting;
-    is_checking_ = true;
-    step_count_ = step_ = 0;
-  }
-  /// Returns false if only a check has ended.
-  bool on_up(base::SteadyTime now) noexcept {
-    KVF_DCHECK(phase_ == Phase::Connecting &&
-               step_ == step_count_);  // Or a call would get a step's reply.
-    phase_ = Phase::Up;
-    if (std::exchange(is_checking_, false)) {
-      return false;
-    }
-    connected_at_ = now;
-    return true;
-  }
-  void on_proven() noexcept {
-    is_proven_ = true;
-    end_backoff();
-  }
-  void on_idle() noexcept { phase_ = Phase::Idle; }
-  void on_closed() noexcept {
-    phase_ = Phase::Down;
-    is_checking_ = awaits_turn_ = false;
-  }
+  void prepare() noexcept;
+  /// Starts an attempt, which may take `timeout`, or any time if that is 0. A failure leaves the
+  /// stage and the timer as they were.
+  base::Result<void> dial(const Destination& destination, const net::ConnectOptions& options,
+                          base::Nanos timeout);
+  void check(base::Nanos timeout) noexcept;
+  /// Also cancels the timer.
+  void set_up() noexcept;
+  void set_idle() noexcept { stage_ = Stage::Idle; }
+  /// The connection has worked, so the next failure starts a new back-off.
+  void set_proven() noexcept;
+  /// Also cancels the timer, and drops the input.
+  void close() noexcept;
 
-  // The steps of the running greeting or check.
-  bool has_steps() const noexcept { return step_count_ != 0; }
-  void add_step(Greeting::Step step) { steps_.at(step_count_++) = step; }
-  /// Returns the step whose reply comes next.
-  Greeting::Step step() const { return steps_.at(step_); }
-  /// Returns whether that was the last one.
-  bool on_step_answered() noexcept { return ++step_ == step_count_; }
-  /// Whether each connection to memcached begins with kLoginCheck.
-  bool checks_login() const noexcept { return checks_login_; }
-  void require_login_check() noexcept { checks_login_ = true; }
-
-  // The last failure, and the back-off.
-  void on_failed(const Failure& failure) noexcept {
-    lacked_descriptor_ = failure.error == EMFILE;
-    had_lost_address_ = failure.error == net::kAddressLost;
-    refusal_ = failure.refusal;
-  }
-  bool lacked_descriptor() const noexcept { return lacked_descriptor_; }
-  bool had_lost_address() const noexcept { return had_lost_address_; }
-  GreetingRefusal refusal() const noexcept { return refusal_; }
-  /// Forgets a refused login, and returns true, if the server has not seen this password yet.
-  bool takes_new_password(const Greeting& greeting) {
-    const bool is_new = is_lockout(refusal_) && greeting.password.version() != password_version_;
-    refusal_ = is_new ? GreetingRefusal::None : refusal_;
-    return is_new;
-  }
-  /// Returns the wait until the next attempt. While calls wait for the server to return, that is
-  /// the shortest interval, so that the back-off adds no delay.
-  base::Millis back_off(bool awaits_return, std::uint64_t random) noexcept {
-    const base::Millis wait =
-        awaits_return ? backoff_.on_absence(random) : backoff_.on_failure(random);
-    return is_lockout(refusal_) ? std::max(wait, kCredentialsRetryMin) : wait;
-  }
+  void wake_at(base::SteadyTime time) noexcept;
+  void wake_after(base::Nanos delay) noexcept { wake_at(loop_.now() + delay); }
+  void cancel_wake() noexcept { timer_.cancel(); }
+  bool will_wake() const noexcept { return timer_.is_armed(); }
+  /// Returns the time for which the timer was last armed.
+  base::SteadyTime wakes_at() const noexcept { return wakes_at_; }
+  /// Arms the timer for the next step of the back-off, limited to the range from `min` to `max`.
+  void back_off(std::uint64_t random, base::Millis min = {},
+                base::Millis max = base::Millis::max());
+  Backoff& backoff() noexcept { return backoff_; }
   const Backoff& backoff() const noexcept { return backoff_; }
-  bool set_backoff_limits(base::Millis min, base::Millis max) noexcept {
-    return backoff_.set_limits(min, max);
+
+  /// Acts like CarryBuffer::feed(). `consume` may close the connection, and even start the next.
+  /// It must then take all of its bytes. Returns false if that has happened.
+  template <typename Consume>
+  bool feed(std::string_view bytes, Consume consume) {
+    delivery_ = Delivery::Running;
+    carry_.feed(loop_.blocks(), bytes, consume);
+    const bool is_cut = std::exchange(delivery_, Delivery::None) == Delivery::Cut;
+    if (is_cut) [[unlikely]] {
+      carry_.clear();
+    }
+    return !is_cut;
   }
-  void end_backoff() noexcept { backoff_.on_success(); }
+  /// Whether the connection whose input feed() is delivering has been closed.
+  bool is_cut() const noexcept { return delivery_ == Delivery::Cut; }
+  base::CarryBuffer& unconsumed() noexcept { return carry_; }
 
  private:
-  Phase phase_ = Phase::Down;
+  enum class Delivery : std::uint8_t { None, Running, Cut };
+
+  void on_timer();
+
+  net::Loop& loop_;
+  DialerOwner& owner_;
+  net::StreamPtr stream_;
+  Stage stage_ = Stage::Down;
+  Delivery delivery_ = Delivery::None;
   bool is_proven_ = false;
-  bool is_checking_ = false;
-  bool awaits_turn_ = false;
-  bool checks_login_ = false;
-  bool lacked_descriptor_ = false;
-  bool had_lost_address_ = false;
-  GreetingRefusal refusal_ = GreetingRefusal::None;
-  std::uint8_t step_count_ = 0;
-  std::uint8_t step_ = 0;
-  std::array<Greeting::Step, Greeting::kStepsMax> steps_{};
-  std::uint32_t password_version_ = 0;  // Of the password that the last greeting sent.
-  Backoff backoff_;
+  base::CarryBuffer carry_;
+  net::Timer timer_;
+  base::SteadyTime wakes_at_{};
   base::SteadyTime connected_at_{};
+  Backoff backoff_;
 };
 
 }  // namespace kvferry::backend

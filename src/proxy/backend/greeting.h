@@ -106,6 +106,9 @@ bool is_memcached_login_error(std::string_view reply) noexcept;
 /// Returns the words for `refusal` in errors and logs.
 std::string_view refusal_text(GreetingRefusal refusal) noexcept;
 
+/// The shortest wait before reconnecting to a backend that has refused the credentials.
+inline constexpr base::Millis kCredentialsRetryMin{5000};
+
 /// Whether the server will keep refusing until its configuration or ours changes.
 constexpr bool is_lockout(GreetingRefusal refusal) noexcept {
   return refusal == GreetingRefusal::Credentials || refusal == GreetingRefusal::Permission ||

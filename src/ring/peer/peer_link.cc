@@ -44,8 +44,7 @@ PeerLink::PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLi
       loop_(loop),
       stats_(stats),
       options_(std::move(options)),
-      timer_(net::Timer::Callback::to<&PeerLink::on_timer>(this)),
-      backoff_(options_.backoff_min, options_.backoff_max),
+      dialer_(loop, *this, {options_.backoff_min, options_.backoff_max}),
       random_state_(random_seed | 1) {}
 
 PeerLink::~PeerLink() {
@@ -54,40 +53,37 @@ PeerLink::~PeerLink() {
 }
 
 void PeerLink::start() {
-  if (phase_ == Phase::Rests) {
-    phase_ = Phase::Down;
-    wake_at(loop_.now());
+  if (!dialer_.has_socket() && !dialer_.will_wake()) {
+    dialer_.wake_at(loop_.now());
   }
 }
 
 void PeerLink::stop() {
   close_stream();
-  timer_.cancel();
-  phase_ = Phase::Rests;
   fail_waiting();
 }
 
 void PeerLink::abandon(std::string_view reason) {
-  if (phase_ == Phase::Up) {
+  if (dialer_.is_up()) {
     lose(reason);
   }
 }
 
 void PeerLink::retry_soon() {
-  if (phase_ == Phase::Down || phase_ == Phase::Connecting) {
-    backoff_.on_success();
+  if (!dialer_.is_up() && dialer_.will_wake()) {
+    dialer_.backoff().on_success();
   }
-  if (phase_ == Phase::Down) {
-    wake_at(std::min(wakes_at_, std::max(loop_.now(), attempted_at_ + options_.backoff_min)));
+  if (!dialer_.has_socket() && dialer_.will_wake()) {
+    dialer_.wake_at(
+        std::min(dialer_.wakes_at(), std::max(loop_.now(), attempted_at_ + options_.backoff_min)));
   }
 }
 
-void PeerLink::connect() {
+void PeerLink::on_wait_over() {
   attempted_at_ = loop_.now();
   last_error_ = 0;
   tls_fault_ = PeerTlsFault::None;
   has_input_ = false;
-  phase_ = Phase::Connecting;
   const PeerWire::Options wire_options{.role = PeerWire::Role::Dials,
                                        .ring_key = options_.ring_key.get(),
                                        .buffer_bytes = options_.buffer_bytes,
@@ -107,55 +103,40 @@ void PeerLink::connect() {
       .keepalive = true,
       .confirm_max = std::max(options_.confirm_max, options_.connect_timeout),
       .time_max = options_.connect_timeout};
-  auto opened = loop_.connect(options_.address, socket, *this);
-  if (!opened) {
-    lose(opened.error().text());
-    return;
+  if (const auto dialed = dialer_.dial({options_.address, options_.tls, options_.host}, socket,
+                                       options_.connect_timeout);
+      !dialed) {
+    lose(dialed.error().text());
   }
-  stream_ = std::move(opened).value();
-  if (options_.tls != nullptr && !stream_->start_tls(options_.tls, options_.host)) {
-    lose("cannot start TLS");
-    return;
-  }
-  wake_at(loop_.now() + options_.connect_timeout);
 }
 
 void PeerLink::on_connected() {
-  phase_ = Phase::Up;
-  connected_at_ = loop_.now();
+  dialer_.set_up();
   timeouts_in_row_ = 0;
   silent_since_.reset();
-  timer_.cancel();
   stats_.connects.add(1);
   stats_.links_up.add(1);
   host_.on_peer_up(*this);
 }
 
 void PeerLink::close_stream() {
-  if (phase_ == Phase::Up) {
+  if (dialer_.is_up()) {
     stats_.links_up.sub(1);
   }
-  stream_.reset();
-  if (is_delivering_) {
-    is_cut_ = true;  // deliver() is still reading carry_, so on_data() clears it afterwards.
-  } else {
-    carry_.clear();
-  }
+  dialer_.close();
 }
 
 /// Closes the connection or abandons the attempt, fails its requests, and schedules a reconnect.
 void PeerLink::lose(std::string_view reason, bool is_unreachable) {
-  const bool was_proven = phase_ == Phase::Up && loop_.now() - connected_at_ >= kProvenTime;
+  const bool was_proven = dialer_.is_up() && loop_.now() - dialer_.connected_at() >= kProvenTime;
   close_stream();
-  phase_ = Phase::Down;
   stats_.failures.add(1);
   if (was_proven) {
-    backoff_.on_success();
-    wake_at(loop_.now());
+    dialer_.backoff().on_success();
+    dialer_.wake_at(loop_.now());
   } else {
-    const base::Millis delay = backoff_.on_failure(backend::next_random(random_state_));
-    wake_at(loop_.now() +
-            (is_unreachable ? std::min(delay, options_.unreachable_backoff_max) : delay));
+    dialer_.back_off(backend::next_random(random_state_), {},
+                     is_unreachable ? options_.unreachable_backoff_max : base::Millis::max());
   }
   host_.on_peer_lost(*this, reason);
   fail_waiting();
@@ -174,7 +155,7 @@ void PeerLink::fail_waiting() {
 }
 
 bool PeerLink::is_full() {
-  const std::size_t unsent_bytes = stream_->output_bytes();
+  const std::size_t unsent_bytes = dialer_.stream().output_bytes();
   if (waiting_.size() >= options_.waiting_max || unsent_bytes >= options_.output_bytes_max) {
     return true;
   }
@@ -195,7 +176,7 @@ bool PeerLink::is_full() {
 
 std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
                                       std::string_view request, base::Millis time_max) {
-  if (phase_ != Phase::Up || is_full()) {
+  if (!dialer_.is_up() || is_full()) {
     return Failure::NotConnected;
   }
   const base::SteadyTime deadline = loop_.now() + time_max;
@@ -212,18 +193,18 @@ std::optional<Failure> PeerLink::send(call::Call& call, dnode::FrameType type,
       header.data = traceparent;
     }
   }
-  wire_->write(header, request, loop_.blocks(), stream_->output());
-  stream_->mark_dirty();
+  wire_->write(header, request, loop_.blocks(), dialer_.stream().output());
+  dialer_.stream().mark_dirty();
   stats_.requests.add(1);
   stats_.request_bytes.add(request.size());
-  if (!timer_.is_armed() || deadline < wakes_at_) {
-    wake_at(deadline);
+  if (!dialer_.will_wake() || deadline < dialer_.wakes_at()) {
+    dialer_.wake_at(deadline);
   }
   return std::nullopt;
 }
 
 bool PeerLink::admits_post(std::size_t bytes) {
-  const std::size_t unsent_bytes = stream_->output_bytes();
+  const std::size_t unsent_bytes = dialer_.stream().output_bytes();
   std::size_t unsent_bytes_max = options_.output_bytes_max;
   if (unsent_bytes < kBacklogBytesMin) [[likely]] {
     caught_up_at_ = loop_.now();
@@ -240,7 +221,7 @@ bool PeerLink::admits_post(std::size_t bytes) {
 }
 
 bool PeerLink::post(std::string_view payload) {
-  if (phase_ != Phase::Up) {
+  if (!dialer_.is_up()) {
     return false;
   }
   const bool has_valid_size = !payload.empty() && payload.size() <= kConvergenceMessageBytesMax;
@@ -248,21 +229,21 @@ bool PeerLink::post(std::string_view payload) {
     return false;
   }
   wire_->write({.type = dnode::FrameType::Post, .is_same_dc = options_.is_same_dc}, payload,
-               loop_.blocks(), stream_->output());
-  stream_->mark_dirty();
+               loop_.blocks(), dialer_.stream().output());
+  dialer_.stream().mark_dirty();
   stats_.requests.add(1);
   stats_.request_bytes.add(payload.size());
   return true;
 }
 
 bool PeerLink::gossip(std::uint64_t id, std::string_view payload) {
-  if (phase_ != Phase::Up || payload.empty() ||
-      stream_->output_bytes() >= options_.output_bytes_max) {
+  if (!dialer_.is_up() || payload.empty() ||
+      dialer_.stream().output_bytes() >= options_.output_bytes_max) {
     return false;
   }
   wire_->write({.id = id, .type = dnode::FrameType::GossipSyn, .is_same_dc = options_.is_same_dc},
-               payload, loop_.blocks(), stream_->output());
-  stream_->mark_dirty();
+               payload, loop_.blocks(), dialer_.stream().output());
+  dialer_.stream().mark_dirty();
   return true;
 }
 
@@ -275,16 +256,11 @@ void PeerLink::on_data(std::string_view bytes) {
   }
   silent_since_.reset();
   set_timeouts_in_row(0);
-  is_delivering_ = true;
-  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
-  is_delivering_ = false;
+  dialer_.feed(bytes, [this](std::string_view view) { return deliver(view); });
   if (options_.has_messages && wire_->end_input(loop_.now(), options_.reports_progress)) {
     progress_at_ = loop_.now();
   }
   gauge_.report(loop_.batcher(), loop_.now());
-  if (std::exchange(is_cut_, false)) {
-    carry_.clear();
-  }
 }
 
 /// Delivers the complete replies at the front of `bytes`, and returns the number of bytes consumed.
@@ -306,7 +282,7 @@ std::size_t PeerLink::deliver(std::string_view bytes) {
       return bytes.size();
     }
     answer(wire_->header().id, step.message);
-    if (is_cut_) {
+    if (dialer_.is_cut()) {
       return bytes.size();
     }
   }
@@ -355,7 +331,7 @@ void PeerLink::answer(std::uint64_t id, std::string_view reply) {
   // reply does not prove that the link works: every peer answers the opening handshake request,
   // even a peer that then rejects the replication messages.
   if (!options_.has_messages) {
-    backoff_.on_success();
+    dialer_.backoff().on_success();
   }
   const memcache::ReplyCode code = code_of(reply);
   if (memcache::is_error(code) && is_error_of_node(reply)) [[unlikely]] {
@@ -379,40 +355,15 @@ void PeerLink::drop_answered() {
   }
 }
 
-void PeerLink::on_end() {
-  on_closed(ECONNRESET);
-}
-
 void PeerLink::on_closed(int error) {
-  if (phase_ == Phase::Up || phase_ == Phase::Connecting) {
+  if (dialer_.has_socket()) {
     last_error_ = error;
     if (error == EPROTO) {
-      tls_fault_ = net::TlsFilter::has_plain_peer(*stream_) ? PeerTlsFault::PeerLacksIt
-                                                            : PeerTlsFault::Handshake;
+      tls_fault_ = net::TlsFilter::has_plain_peer(dialer_.stream()) ? PeerTlsFault::PeerLacksIt
+                                                                    : PeerTlsFault::Handshake;
     }
     lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text(),
          error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT);
-  }
-}
-
-void PeerLink::wake_at(base::SteadyTime time) {
-  wakes_at_ = time;
-  loop_.timers().arm(timer_, time);
-}
-
-void PeerLink::on_timer() {
-  switch (phase_) {
-    case Phase::Rests:
-      return;
-    case Phase::Down:
-      connect();
-      return;
-    case Phase::Connecting:
-      lose("the connection attempt timed out", true);
-      return;
-    case Phase::Up:
-      check_deadlines();
-      return;
   }
 }
 
@@ -431,12 +382,12 @@ base::SteadyTime PeerLink::extended(base::SteadyTime deadline) const noexcept {
 }
 
 /// Fails the requests that have timed out, and arms the timer for the next deadline.
-void PeerLink::check_deadlines() {
+void PeerLink::on_wake() {
   const base::SteadyTime now = loop_.now();
   base::SteadyTime next = base::SteadyTime::max();
   const std::uint64_t first = waiting_.front_number();
   const std::uint64_t end = first + waiting_.size();
-  for (std::uint64_t id = first; id != end && phase_ == Phase::Up; ++id) {
+  for (std::uint64_t id = first; id != end && dialer_.is_up(); ++id) {
     Waiting* const waiting = waiting_.find(id);
     if (waiting == nullptr || waiting->call == nullptr) {
       continue;
@@ -453,7 +404,7 @@ void PeerLink::check_deadlines() {
     fail_call(call, text_of(Failure::Lost), call::outcome_unknown(call::FailureKind::Timeout),
               options_.is_redis);
   }
-  if (phase_ != Phase::Up) {
+  if (!dialer_.is_up()) {
     return;
   }
   drop_answered();
@@ -467,8 +418,8 @@ void PeerLink::check_deadlines() {
   }
   // A failure callback may have sent a new request meanwhile, and armed the timer for an earlier
   // deadline.
-  if (next != base::SteadyTime::max() && (!timer_.is_armed() || next < wakes_at_)) {
-    wake_at(next);
+  if (next != base::SteadyTime::max() && (!dialer_.will_wake() || next < dialer_.wakes_at())) {
+    dialer_.wake_at(next);
   }
 }
 

@@ -1,8 +1,5 @@
 // PeerLink is one outgoing connection to a peer, with the requests that await its replies.
 //
-//   Down --start(), timer--> Connecting --connected--> Up --lost, silent, malformed--> Down
-//     ^---- back-off --- refused, timeout --/
-//
 // Replies are matched by request id, so they may arrive in any order (Netflix Dynomite's nodes keep
 // the request order). A timeout fails only its own request, and the late reply is discarded. If the
 // peer then stays silent for silence_max, the link closes. All requests on a lost connection fail.
@@ -34,14 +31,10 @@
 #include <string_view>
 #include <utility>
 
-#include "core/base/carry_buffer.h"
 #include "core/base/clock.h"
 #include "core/call/call.h"
-#include "core/net/loop.h"
-#include "core/net/stream.h"
-#include "core/net/timer.h"
 #include "core/net/tls_context.h"
-#include "proxy/backend/backoff.h"
+#include "proxy/backend/dialer.h"
 #include "ring/dynomite/failure.h"
 #include "ring/peer/message_meter.h"
 #include "ring/peer/peer_stats.h"
@@ -111,7 +104,7 @@ class PeerLinkHost {
   ~PeerLinkHost() = default;
 };
 
-class PeerLink final : public net::StreamHandler {
+class PeerLink final : public backend::DialerOwner {
  public:
   /// `loop` and `stats` must outlive the link, which stays idle until start().
   PeerLink(PeerLinkHost& host, net::Loop& loop, PeerStats& stats, PeerLinkOptions options,
@@ -153,7 +146,7 @@ class PeerLink final : public net::StreamHandler {
   /// Returns false if the link is down or its output is full.
   bool gossip(std::uint64_t id, std::string_view payload);
 
-  bool is_up() const noexcept { return phase_ == Phase::Up; }
+  bool is_up() const noexcept { return dialer_.is_up(); }
   /// Whether the last connection attempt was refused by the peer's machine.
   bool is_refused() const noexcept { return last_error_ == ECONNREFUSED; }
   /// Returns why the last connection ended, if TLS was the cause.
@@ -166,15 +159,15 @@ class PeerLink final : public net::StreamHandler {
   std::size_t waiting_count() const noexcept { return waiting_.size(); }
   const PeerLinkOptions& options() const noexcept { return options_; }
 
-  // These overrides implement net::StreamHandler.
+  // These overrides implement backend::DialerOwner.
   void on_connected() override;
   void on_data(std::string_view bytes) override;
-  void on_end() override;
   void on_closed(int error) override;
+  void on_wait_over() override;
+  void on_too_slow() override { lose("the connection attempt timed out", true); }
+  void on_wake() override;
 
  private:
-  enum class Phase : std::uint8_t { Rests, Down, Connecting, Up };
-
   /// A request that has been sent to the peer and awaits its reply.
   struct Waiting {
     call::Call* call = nullptr;  // Null once the call has been answered or has timed out.
@@ -182,7 +175,6 @@ class PeerLink final : public net::StreamHandler {
     base::SteadyTime deadline{};
   };
 
-  void connect();
   void close_stream();
   void lose(std::string_view reason, bool is_unreachable = false);
   bool is_full();
@@ -192,10 +184,7 @@ class PeerLink final : public net::StreamHandler {
   void answer(std::uint64_t id, std::string_view reply);
   void prefetch_behind(std::uint64_t id);
   void drop_answered();
-  void on_timer();
-  void check_deadlines();
   void set_timeouts_in_row(std::uint32_t count);
-  void wake_at(base::SteadyTime time);
   bool is_message_reply() const noexcept {
     return wire_->header().type == dnode::FrameType::MessageReply;
   }
@@ -207,17 +196,12 @@ class PeerLink final : public net::StreamHandler {
   PeerLinkOptions options_;
   RedisReplyMeter redis_meter_;
   MemcacheReplyMeter memcache_meter_;
-  net::StreamPtr stream_;
+  /// Between start() and stop(), it has a socket or waits for the next attempt.
+  backend::Dialer dialer_;
   /// The framing and encryption state of the current connection.
   std::unique_ptr<PeerWire> wire_;
-  base::CarryBuffer carry_;
   SlotQueue<Waiting> waiting_{1};  // The requests that await a reply, indexed by request id.
-  /// Depending on phase_, the timer fires for the next connection attempt (Down), the connect
-  /// timeout (Connecting) or the next request's deadline (Up).
-  net::Timer timer_;
-  base::SteadyTime wakes_at_{};
   base::SteadyTime attempted_at_{};
-  base::SteadyTime connected_at_{};
   /// When more bytes of a slowly arriving reply were last received.
   base::SteadyTime progress_at_{};
   /// When post() last found less than kBacklogBytesMin of unsent output.
@@ -228,7 +212,6 @@ class PeerLink final : public net::StreamHandler {
   /// The time of the first timeout since the peer last sent data, or nothing if there has been
   /// none.
   std::optional<base::SteadyTime> silent_since_;
-  backend::Backoff backoff_;
   net::QueueGauge gauge_;
   std::uint64_t random_state_;
   /// The part of wire_->resync_count() that has already been added to stats_.
@@ -236,12 +219,9 @@ class PeerLink final : public net::StreamHandler {
   /// The number of entries in waiting_ whose call is not yet answered.
   std::size_t unanswered_count_ = 0;
   std::uint32_t timeouts_in_row_ = 0;
-  Phase phase_ = Phase::Rests;
   int last_error_ = 0;
   PeerTlsFault tls_fault_ = PeerTlsFault::None;
   bool has_input_ = false;  // Of the current connection.
-  bool is_delivering_ = false;
-  bool is_cut_ = false;  // The connection was closed during deliver().
 };
 
 }  // namespace kvferry::ring

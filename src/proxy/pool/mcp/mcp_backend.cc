@@ -129,7 +129,7 @@ void McpBackend::on_resolved(const std::string& host, std::uint16_t port,
   }
   std::erase_if(leaving_, [](const auto& link) { return link->inflight() == 0; });
   for (auto& link : links_) {
-    if (has_moved && link->phase() == McpLink::Phase::Ready) {
+    if (has_moved && link->stage() == McpLink::Stage::Up) {
       link->retire();
       leaving_.push_back(std::exchange(
           link, std::make_unique<McpLink>(*this, context_.loop, label_stats_->lookups)));

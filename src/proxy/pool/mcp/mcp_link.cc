@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "proxy/backend/link.h"
+#include "proxy/backend/link/link.h"
 
 namespace kvferry::pool {
 
@@ -50,7 +50,7 @@ McpLink::McpLink(McpLinkHost& host, net::Loop& loop, backend::LookupCounts& look
     : host_(host),
       loop_(loop),
       lookups_(lookups),
-      timer_(net::Timer::Callback::to<&McpLink::on_timer>(this)),
+      dialer_(loop, *this),
       start_task_(net::Task::Callback::to<&McpLink::connect>(this)),
       resume_task_(net::Task::Callback::to<&McpLink::continue_delivery>(this)) {
   start();
@@ -60,19 +60,15 @@ McpLink::~McpLink() {
   KVF_CHECK(calls_.empty());
 }
 
-void McpLink::arm(base::Micros delay) {
-  loop_.timers().arm(timer_, loop_.now() + delay);
-}
-
 void McpLink::forward(Call& call, std::string_view bytes) {
   KVF_DCHECK(!is_bad());
   call.source = this;
-  if (phase_ == Phase::Ready) {
-    stream_->write(bytes);
+  if (dialer_.is_up()) {
+    dialer_.stream().write(bytes);
     if (calls_.empty()) {
       quiet_since_ = loop_.now();
-      if (!timer_.is_armed()) {
-        arm(host_.options().read_timeout);
+      if (!dialer_.will_wake()) {
+        dialer_.wake_after(host_.options().read_timeout);
       }
     }
   } else {
@@ -88,67 +84,55 @@ void McpLink::forward(Call& call, std::string_view bytes) {
 void McpLink::start() {
   // Always defer the connect, or an immediate failure would be reported while the previous one is
   // still being handled.
-  phase_ = Phase::Starting;
+  dialer_.prepare();
   loop_.defer(start_task_);
 }
 
 void McpLink::connect() {
-  if (phase_ != Phase::Starting) {
+  if (stage() != Stage::Preparing) {
     return;
   }
   host_.ask_address();
   if (host_.address().is_set()) {
     on_address();
   } else {
-    arm(host_.options().connect_timeout);
+    dialer_.wake_after(host_.options().connect_timeout);
   }
 }
 
 void McpLink::on_address(bool has_moved) {
-  if (has_moved && (phase_ == Phase::Connecting || phase_ == Phase::Validating)) {
-    stream_.reset();
-    carry_.clear();
-    phase_ = Phase::Starting;
+  if (has_moved && (stage() == Stage::Connecting || stage() == Stage::Checking)) {
+    dialer_.close();
+    dialer_.prepare();
   }
-  if (phase_ != Phase::Starting || start_task_.is_queued()) {
+  if (stage() != Stage::Preparing || start_task_.is_queued()) {
     return;
   }
-  if (!host_.address().is_set()) {
+  const McpBackendOptions& options = host_.options();
+  const net::ConnectOptions socket{
+      .keepalive = options.tcp_keepalive,
+      .time_max = std::chrono::ceil<base::Millis>(options.connect_timeout)};
+  if (dialer_.dial({host_.address(), options.tls, options.host}, socket, options.connect_timeout)) {
+    dialer_.stream().set_drain_notice(kDrainNoticeBytes);
+  } else {
     fail(McpFailure::Connecting, {});
-    return;
   }
-  auto opened =
-      loop_.connect(host_.address(),
-                    {.keepalive = host_.options().tcp_keepalive,
-                     .time_max = std::chrono::ceil<base::Millis>(host_.options().connect_timeout)},
-                    *this);
-  const net::TlsContextPtr& tls = host_.options().tls;
-  if (!opened || (tls != nullptr && !(*opened)->start_tls(tls, host_.options().host))) {
-    fail(McpFailure::Connecting, {});
-    return;
-  }
-  stream_ = std::move(opened).value();
-  stream_->set_drain_notice(kDrainNoticeBytes);
-  phase_ = Phase::Connecting;
-  arm(host_.options().connect_timeout);
 }
 
 void McpLink::on_connected() {
-  KVF_CHECK(phase_ == Phase::Connecting);
-  phase_ = Phase::Validating;
-  stream_->write(kVersionRequest);
-  arm(host_.options().read_timeout);
+  dialer_.stream().write(kVersionRequest);
+  dialer_.check(host_.options().read_timeout);
 }
 
 /// Checks the reply to `version`, as far as it has arrived.
 void McpLink::validate() {
-  const std::string_view bytes = carry_.view();
+  const std::string_view bytes = dialer_.unconsumed().view();
   const std::size_t newline = bytes.find('\n');
   if (newline == std::string_view::npos) {
     if (bytes.size() > memcache::kReplyLineBytesMax) {
       fail(McpFailure::ReadValidate, bytes);
     } else {
-      arm(host_.options().read_timeout);
+      dialer_.wake_after(host_.options().read_timeout);
     }
     return;
   }
@@ -157,20 +141,19 @@ void McpLink::validate() {
     fail(is_other_answer(line) ? McpFailure::BadValidate : McpFailure::ReadValidate, bytes);
     return;
   }
-  carry_.clear();  // Bytes after the line belong to no request.
+  dialer_.unconsumed().clear();  // Bytes after the line belong to no request.
   on_ready();
 }
 
 void McpLink::on_ready() {
   const bool was_bad = health_.is_bad();
-  phase_ = Phase::Ready;
+  dialer_.set_up();
   health_.on_validated(loop_.now());
-  timer_.cancel();
   if (!calls_.empty()) {
-    stream_->output().splice(loop_.blocks(), queued_);
-    stream_->mark_dirty();
+    dialer_.stream().output().splice(loop_.blocks(), queued_);
+    dialer_.stream().mark_dirty();
     quiet_since_ = loop_.now();
-    arm(host_.options().read_timeout);
+    dialer_.wake_after(host_.options().read_timeout);
   }
   if (was_bad) {
     host_.on_link_well();
@@ -184,25 +167,20 @@ void McpLink::on_end() {
 }
 
 void McpLink::on_closed(int error) {
-  if (phase_ == Phase::Connecting) {
+  if (stage() == Stage::Connecting) {
     fail(host_.options().tls == nullptr ? McpFailure::Connecting : failure_of_handshake(error), {});
-  } else if (phase_ == Phase::Validating || phase_ == Phase::Ready) {
-    fail(failure_of_errno(error), carry_.view());
+  } else if (dialer_.has_socket()) {
+    fail(failure_of_errno(error), dialer_.unconsumed().view());
   }
 }
 
 void McpLink::close_stream() {
-  stream_.reset();
-  timer_.cancel();
+  dialer_.close();
   start_task_.cancel();
   resume_task_.cancel();
   queued_.clear();
   is_in_reply_ = is_passed_on_ = is_paused_ = is_discarding_ = false;
   begun_ = 0;
-  phase_ = Phase::Resting;
-  if (!is_delivering_) {
-    carry_.clear();
-  }
 }
 
 McpLink::Broken McpLink::give_up(McpFailure failure, std::string_view unread) {
@@ -210,7 +188,7 @@ McpLink::Broken McpLink::give_up(McpFailure failure, std::string_view unread) {
   broken.failure = failure;
   broken.unread = unread.substr(0, kMcpUnreadBytesMax);
   broken.is_silent = is_bad();
-  broken.is_sent = phase_ == Phase::Ready;
+  broken.is_sent = dialer_.is_up();
   broken.is_cut = is_passed_on_ && is_in_reply_;
   broken.is_begun = broken.is_cut || begun_ != 0;
   close_stream();
@@ -221,7 +199,7 @@ McpLink::Broken McpLink::give_up(McpFailure failure, std::string_view unread) {
   }
   broken.verdict = health_.on_failure(host_.options(), failure, loop_.now());
   if (broken.verdict.is_bad) {
-    arm(broken.verdict.pause);
+    dialer_.wake_after(broken.verdict.pause);
   } else {
     start();
   }
@@ -270,31 +248,26 @@ void McpLink::shut() {
 
 // ---- time
 
-void McpLink::on_timer() {
-  switch (phase_) {
-    case Phase::Resting:
-      start();
-      return;
-    case Phase::Starting:
-    case Phase::Connecting:
-      fail(McpFailure::ConnTimeout, {});
-      return;
-    case Phase::Validating:
-      fail(McpFailure::ReadValidate, carry_.view());
-      return;
-    case Phase::Ready:
-      on_read_timer();
-      return;
+void McpLink::on_wait_over() {
+  if (stage() == Stage::Down) {
+    start();
+  } else {
+    fail(McpFailure::ConnTimeout, {});
   }
+}
+
+void McpLink::on_too_slow() {
+  fail(stage() == Stage::Checking ? McpFailure::ReadValidate : McpFailure::ConnTimeout,
+       dialer_.unconsumed().view());
 }
 
 /// Compares the time of the last read with the timeout. The timer is not rearmed at each read,
 /// because that would add a cost to every reply.
-void McpLink::on_read_timer() {
+void McpLink::on_wake() {
   if (is_paused_) {
     // The link is paused for a client that does not read, so the backend is not to blame.
     Call& front = *calls_.front();
-    arm(backend::kStallNotice);
+    dialer_.wake_after(backend::kStallNotice);
     if (backend::is_blocking_others(front)) {
       front.sink->on_blocked(front);
     }
@@ -305,9 +278,9 @@ void McpLink::on_read_timer() {
   }
   const auto due_at = quiet_since_ + host_.options().read_timeout;
   if (loop_.now() >= due_at) {
-    fail(McpFailure::Timeout, carry_.view());
+    fail(McpFailure::Timeout, dialer_.unconsumed().view());
   } else {
-    loop_.timers().arm(timer_, due_at);
+    dialer_.wake_at(due_at);
   }
 }
 

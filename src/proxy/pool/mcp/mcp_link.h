@@ -1,18 +1,14 @@
 // McpLink is one connection to a script's backend, with the FIFO of calls that await its replies.
 //
-//   Starting --address known--> Connecting --on_connected--> Validating --VERSION--> Ready
-//      ^                             |                            |                    |
-//      |                             +---------- any failure -----+--------------------+
-//      |                                             |
-//      +---- not bad: in the next iteration ---------+
-//      +---- bad: after the pause ---- Resting <-----+
+// It passes through the Dialer's stages Preparing, until the address is known, Connecting, Checking
+// and Up. After a failure it prepares again in the next iteration, or first rests in the stage Down
+// if it is marked bad.
 //
 // The link validates a new connection with `version`, and queues calls until it is ready. A link
 // that is marked bad fails calls at once, and stays bad until a connection is validated.
 //
 // It is separate from backend::Link because it follows memcached's proxy, whose rules for
-// connecting, failing and validating replies differ. The two share only the FIFO and the carry
-// buffer.
+// connecting, failing and validating replies differ. The two share only the Dialer.
 //
 // One call may carry several requests (Call::reply_count). Each counts separately in queue depths.
 //
@@ -31,13 +27,10 @@
 #include <string>
 #include <string_view>
 
-#include "core/base/carry_buffer.h"
 #include "core/base/intrusive_list.h"
 #include "core/call/call.h"
-#include "core/net/loop.h"
-#include "core/net/stream.h"
-#include "core/net/timer.h"
 #include "core/protocol/memcache/any_reply_parser.h"
+#include "proxy/backend/dialer.h"
 #include "proxy/backend/stats.h"
 #include "proxy/pool/mcp/mcp_failure.h"
 #include "proxy/pool/mcp/mcp_health.h"
@@ -74,9 +67,9 @@ class McpLinkHost {
   ~McpLinkHost() = default;
 };
 
-class McpLink final : public net::StreamHandler, public call::ReplySource {
+class McpLink final : public backend::DialerOwner, public call::ReplySource {
  public:
-  enum class Phase : std::uint8_t { Starting, Connecting, Validating, Ready, Resting };
+  using Stage = backend::Dialer::Stage;
 
   /// Connects at the end of this event-loop iteration. `lookups` must outlive the link.
   McpLink(McpLinkHost& host, net::Loop& loop, backend::LookupCounts& lookups);
@@ -102,17 +95,20 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   /// Fails outstanding calls and closes the connection. Call retire() first.
   void shut();
 
-  Phase phase() const { return phase_; }
+  Stage stage() const { return dialer_.stage(); }
   const McpHealth& health() const { return health_; }
   /// Returns the number of outstanding replies, including those of queued calls.
   std::uint32_t inflight() const { return inflight_; }
 
-  // net::StreamHandler
+  // backend::DialerOwner
   void on_connected() override;
   void on_data(std::string_view bytes) override;
   void on_end() override;
   void on_closed(int error) override;
   void on_drained() override;
+  void on_wait_over() override;
+  void on_too_slow() override;
+  void on_wake() override;
 
   // call::ReplySource
   void resume(call::Call& call) override;
@@ -146,7 +142,7 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   bool pass_on(call::Call& call, const call::ReplyPart& part);
   void finish_replies(const call::Call& call, std::uint32_t replies);
   void continue_delivery();
-  void after_delivery();
+  void take(std::string_view bytes);
   /// Returns the failure of the connection, if any, that follows a valid last part of a reply.
   std::optional<McpFailure> failure_behind(const call::Call& call, memcache::ReplyCode code,
                                            std::string_view rest) const;
@@ -155,19 +151,14 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   Broken give_up(McpFailure failure, std::string_view unread);
   void report(Broken broken);
   void close_stream();
-  void on_timer();
-  void on_read_timer();
-  void arm(base::Micros delay);
 
   McpLinkHost& host_;
   net::Loop& loop_;
   backend::LookupCounts& lookups_;
-  net::StreamPtr stream_;
+  backend::Dialer dialer_;
   CallFifo calls_;
   base::ByteChain queued_;  // Requests that wait for the connection to be ready.
   memcache::AnyReplyParser parser_;
-  base::CarryBuffer carry_;
-  net::Timer timer_;
   net::Task start_task_;
   net::Task resume_task_;
   McpHealth health_;
@@ -176,13 +167,11 @@ class McpLink final : public net::StreamHandler, public call::ReplySource {
   std::uint32_t inflight_ = 0;
   std::uint32_t answerable_ = 0;  // Replies that were due at the last read.
   std::uint32_t begun_ = 0;       // Replies that the front call has received.
-  Phase phase_ = Phase::Starting;
   bool is_retired_ = false;
   bool is_in_reply_ = false;    // Parts of a reply to the front call have been read.
   bool is_passed_on_ = false;   // At least one of those parts went to its sink.
   bool is_paused_ = false;      // The front call's sink returned Pause.
   bool is_discarding_ = false;  // The front call's sink wants no more parts.
-  bool is_delivering_ = false;
 };
 
 }  // namespace kvferry::pool

@@ -6,7 +6,7 @@
 #include "core/base/check.h"
 #include "core/base/prefetch.h"
 #include "core/protocol/memcache/reply.h"
-#include "proxy/backend/link.h"
+#include "proxy/backend/link/link.h"
 #include "proxy/pool/mcp/mcp_link.h"
 
 namespace kvferry::pool {
@@ -63,8 +63,8 @@ void prefetch_behind(const Call& call) {
 }  // namespace
 
 void McpLink::on_data(std::string_view bytes) {
-  if (phase_ == Phase::Validating) {
-    carry_.append(loop_.blocks(), bytes);
+  if (stage() == Stage::Checking) {
+    dialer_.unconsumed().append(loop_.blocks(), bytes);
     validate();
     return;
   }
@@ -74,15 +74,14 @@ void McpLink::on_data(std::string_view bytes) {
     return;
   }
   answerable_ = inflight_;
-  is_delivering_ = true;
-  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
-  after_delivery();
+  take(bytes);
 }
 
-void McpLink::after_delivery() {
-  is_delivering_ = false;
-  if (phase_ != Phase::Ready) {
-    carry_.clear();
+/// Delivers the unconsumed input and `bytes`. Without bytes, it continues after a pause.
+void McpLink::take(std::string_view bytes) {
+  const bool is_open = dialer_.feed(bytes, [this](std::string_view view) { return deliver(view); });
+  if (bytes.empty() && is_open && !is_paused_) {
+    dialer_.stream().resume_reading();
   }
   if (is_retired_ && calls_.empty()) {
     close_stream();
@@ -192,7 +191,7 @@ bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint
   }
   if (!failure) {
     call.sink->on_reply(call, part);
-    return phase_ == Phase::Ready;
+    return dialer_.is_up();
   }
   // The reply is valid, but the connection is not. Close it first, so that a call that the reply
   // triggers uses the next connection.
@@ -208,12 +207,12 @@ bool McpLink::pass_on(Call& call, const ReplyPart& part) {
     return true;
   }
   const Flow flow = call.sink->on_reply(call, part);
-  if (flow == Flow::Pause && phase_ == Phase::Ready) {
+  if (flow == Flow::Pause && dialer_.is_up()) {
     is_paused_ = true;
-    stream_->pause_reading();
-    arm(backend::time_to_stall(call, loop_.now()));
+    dialer_.stream().pause_reading();
+    dialer_.wake_after(backend::time_to_stall(call, loop_.now()));
   }
-  return phase_ == Phase::Ready;
+  return dialer_.is_up();
 }
 
 /// Records that the front call has received `replies` more complete replies.
@@ -249,13 +248,8 @@ void McpLink::continue_delivery() {
   }
   is_paused_ = false;
   quiet_since_ = loop_.now();
-  arm(host_.options().read_timeout);
-  is_delivering_ = true;
-  carry_.feed(loop_.blocks(), {}, [this](std::string_view view) { return deliver(view); });
-  if (phase_ == Phase::Ready && !is_paused_) {
-    stream_->resume_reading();
-  }
-  after_delivery();
+  dialer_.wake_after(host_.options().read_timeout);
+  take({});
 }
 
 }  // namespace kvferry::pool

@@ -134,7 +134,7 @@ Flow RedisBlock::on_reply(Call& call, const ReplyPart& part) {
   auto* const link = is_misplaced ? dynamic_cast<backend::Link*>(call.source) : nullptr;
   context_.calls.release(call);
   leave();
-  if (link != nullptr && link->phase() == backend::Link::Phase::Up) {
+  if (link != nullptr && link->stage() == backend::Link::Stage::Up) {
     // The final SELECT has failed, so the connection is in the wrong database.
     link->shut(call::FailureKind::BadReply);
   }

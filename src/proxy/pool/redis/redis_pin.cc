@@ -67,7 +67,7 @@ bool RedisPin::can_write(Call& call) {
   }
   // A lost connection is not reopened, because the client relies on its state.
   std::optional<call::FailureKind> refusal = call::FailureKind::Closed;
-  if (phase_ == Phase::Held && link_.phase() != backend::Link::Phase::Down) {
+  if (phase_ == Phase::Held && link_.stage() != backend::Link::Stage::Down) {
     refusal = link_.admit();
   }
   if (refusal) {
@@ -252,7 +252,7 @@ void RedisPin::release() {
       link_.retire();
       break;
   }
-  if (link_.phase() == backend::Link::Phase::Down) {
+  if (link_.stage() == backend::Link::Stage::Down) {
     go();
   } else if (link_.is_empty()) {
     become_idle();
@@ -332,12 +332,12 @@ std::string RedisPin::failure_line(const backend::Failure& failure) const {
   return lane_.failure_line(failure);
 }
 
-void RedisPin::on_link_proven(backend::Link& link) {
+void RedisPin::on_link_proven() {
   home_.on_reached();
-  lane_.on_link_proven(link);
+  lane_.on_link_proven();
 }
 
-void RedisPin::on_link_failed(backend::Link& link, const backend::Failure& failure) {
+void RedisPin::on_link_failed(const backend::Failure& failure) {
   const bool was_connecting = failure.kind == call::FailureKind::ConnectRefused ||
                               failure.kind == call::FailureKind::ConnectTimeout ||
                               failure.kind == call::FailureKind::Handshake;
@@ -345,7 +345,7 @@ void RedisPin::on_link_failed(backend::Link& link, const backend::Failure& failu
   if (was_connecting && failure.refusal != backend::GreetingRefusal::Database) {
     home_.on_unreachable(lane_.options(), lane_.random());
   }
-  lane_.on_link_failed(link, failure);
+  lane_.on_link_failed(failure);
   on_closed_link();
 }
 
@@ -360,7 +360,7 @@ void RedisPin::on_error_reply(Call& /*call*/, std::string_view error) {
 }
 
 void RedisPin::on_link_empty(backend::Link& /*link*/) {
-  if (link_.phase() == backend::Link::Phase::Down) {
+  if (link_.stage() == backend::Link::Stage::Down) {
     on_closed_link();
   } else if (phase_ == Phase::Leaving) {
     become_idle();

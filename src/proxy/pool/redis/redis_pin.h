@@ -26,7 +26,7 @@
 #include "core/protocol/redis_commands/request.h"
 #include "core/protocol/redis_commands/waiting.h"
 #include "proxy/backend/backend.h"
-#include "proxy/backend/link.h"
+#include "proxy/backend/link/link.h"
 #include "proxy/pool/pool_context.h"
 
 namespace kvferry::pool {
@@ -90,18 +90,17 @@ class RedisPin final : public call::RedisPin,
   void release() override;
 
   // LinkHost
-  const net::Address& address() const override { return lane_.address(); }
+  backend::Dialer::Destination destination() const override { return lane_.destination(); }
   const backend::PoolOptions& options() const override { return lane_.options(); }
   std::string_view label() const override { return lane_.label(); }
   backend::BackendStats& stats() override { return lane_.stats(); }
   std::string failure_line(const backend::Failure& failure) const override;
   std::uint64_t random() override { return lane_.random(); }
   bool wants_reconnect() const override { return false; }
-  bool secure(net::Stream& stream) override { return lane_.secure(stream); }
   const backend::Greeting& greeting() const override { return lane_.greeting(); }
   void on_version_told(bool has_version) override { lane_.on_version_told(has_version); }
-  void on_link_proven(backend::Link& link) override;
-  void on_link_failed(backend::Link& link, const backend::Failure& failure) override;
+  void on_link_proven() override;
+  void on_link_failed(const backend::Failure& failure) override;
   void on_error_reply(call::Call& call, std::string_view error) override;
   void on_link_stalled(backend::Link& /*link*/) override {}  // It blocks no other client.
   void ask_again(call::Call& /*call*/, std::string_view /*request*/) override { KVF_CHECK(false); }

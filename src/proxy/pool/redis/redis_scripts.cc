@@ -59,7 +59,7 @@ std::shared_ptr<const std::string> RedisScripts::missing_body(RedisBackend& back
                                                               const backend::Link& link,
                                                               const redis::ScriptDigest& digest) {
   const KnownScripts::Answer answer =
-      link.phase() == backend::Link::Phase::Up
+      link.stage() == backend::Link::Stage::Up
           ? backend.known_scripts().has(digest, epoch_of(backend, shared_), context_.loop.now())
           : KnownScripts::Answer::Unknown;
   if (answer == KnownScripts::Answer::Known) [[likely]] {

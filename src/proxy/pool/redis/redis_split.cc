@@ -10,7 +10,7 @@
 
 #include "core/base/prefetch.h"
 #include "core/protocol/resp/request_writer.h"
-#include "proxy/backend/unanswered_requests.h"
+#include "proxy/backend/link/unanswered_requests.h"
 #include "proxy/fanout/merge_failure.h"
 #include "proxy/fanout/merge_text.h"
 #include "proxy/fanout/redis_merge.h"

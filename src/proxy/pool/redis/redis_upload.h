@@ -2,7 +2,7 @@
 // no head-of-line blocking. It writes only as fast as the server reads, like a streamed value.
 //
 // The client must have nothing else outstanding, or its requests on two connections could overtake
-// each other. front::RespClient ensures that.
+// each other. front::RespReader ensures that.
 //
 // Lifetime: from start() to the last part of the parent's reply.
 // Threads: one worker.

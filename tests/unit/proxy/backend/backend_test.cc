@@ -448,10 +448,9 @@ TEST_P(BackendTest, CallsThatWaitForAConnectionKeepTheirOrderOverAnotherNumberOf
 TEST_P(BackendTest, OurLackOfDescriptorsIsNoFailureOfTheServer) {
   health_ = std::make_shared<BackendHealth>(1);
   make();
-  Link link(*backend_, loop(), Link::Use::Exclusive);
-  backend_->on_link_failed(link, {.kind = FailureKind::ConnectRefused, .error = EMFILE});
+  backend_->on_link_failed({.kind = FailureKind::ConnectRefused, .error = EMFILE});
   EXPECT_FALSE(health_->is_down());
-  backend_->on_link_failed(link, {.kind = FailureKind::ConnectRefused, .error = ECONNREFUSED});
+  backend_->on_link_failed({.kind = FailureKind::ConnectRefused, .error = ECONNREFUSED});
   EXPECT_TRUE(health_->is_down());
 }
 

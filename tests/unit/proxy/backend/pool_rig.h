@@ -12,7 +12,7 @@
 
 #include "proxy/backend/backend.h"
 #include "proxy/backend/failure_text.h"
-#include "proxy/backend/link.h"
+#include "proxy/backend/link/link.h"
 #include "tests/support/fake_backend.h"
 #include "tests/support/loop_rig.h"
 #include "tests/support/recording_sink.h"
@@ -44,7 +44,7 @@ inline PoolOptions quick_options() {
 /// Answers a link's questions, and records what becomes of it.
 class LinkHostRecorder final : public LinkHost {
  public:
-  const net::Address& address() const override { return backend_address; }
+  Dialer::Destination destination() const override { return {backend_address, tls, {}}; }
   const PoolOptions& options() const override { return pool; }
   BackendStats& stats() override { return counters; }
   std::string failure_line(const Failure& failure) const override {
@@ -54,13 +54,10 @@ class LinkHostRecorder final : public LinkHost {
   bool wants_reconnect() const override { return reconnects; }
   bool awaits_return() const override { return awaits; }
   bool may_repeat() override { return repeats_left-- > 0; }
-  void on_link_lost(Link& /*link*/) override { ++lost; }
-  bool secure(net::Stream& /*stream*/) override { return true; }
+  void on_link_lost() override { ++lost; }
   const Greeting& greeting() const override { return first_words; }
-  void on_link_proven(Link& /*link*/) override { ++proven; }
-  void on_link_failed(Link& /*link*/, const Failure& failure) override {
-    failures.push_back(failure.kind);
-  }
+  void on_link_proven() override { ++proven; }
+  void on_link_failed(const Failure& failure) override { failures.push_back(failure.kind); }
   void on_link_stalled(Link& /*link*/) override { ++stalled; }
   void ask_again(call::Call& call, std::string_view request) override {
     asked_again.emplace_back(request);
@@ -69,6 +66,7 @@ class LinkHostRecorder final : public LinkHost {
   void on_link_empty(Link& /*link*/) override { ++emptied; }
 
   net::Address backend_address;
+  net::TlsContextPtr tls;
   PoolOptions pool = quick_options();
   BackendStats counters;
   Greeting first_words;

@@ -38,10 +38,9 @@ SubscriberFeed::SubscriberFeed(FeedHost& host, net::Loop& loop, RedisBackend& ba
     : host_(host),
       loop_(loop),
       backend_(backend),
-      timer_(net::Timer::Callback::to<&SubscriberFeed::on_timer>(this)),
+      dialer_(loop, *this, {options().backoff_min, options().backoff_max}),
       sync_task_(net::Task::Callback::to<&SubscriberFeed::sync>(this)),
       go_on_task_(net::Task::Callback::to<&SubscriberFeed::go_on>(this)),
-      backoff_(options().backoff_min, options().backoff_max),
       random_state_(random_seed | 1) {}
 
 SubscriberFeed::~SubscriberFeed() {
@@ -69,9 +68,9 @@ void SubscriberFeed::update(Tap& tap) {
   if (!tap.has_work()) {
     work_.push_back(tap);
   }
-  if (state_ == State::Up) {
+  if (dialer_.is_up()) {
     loop_.defer(sync_task_);
-  } else if (state_ == State::Down && !timer_.is_armed() && tap.is_wanted) {
+  } else if (dialer_.stage() == Stage::Down && !dialer_.will_wake() && tap.is_wanted) {
     connect();
   }
 }
@@ -80,29 +79,29 @@ std::optional<backend::Failure> SubscriberFeed::refusal() const {
   if (!backend_.address().is_set()) {
     return backend::Failure{.kind = call::FailureKind::Unresolved};
   }
-  if (state_ == State::Down && timer_.is_armed() && backoff_.is_failing() && !awaits_return()) {
+  if (dialer_.stage() == Stage::Down && dialer_.will_wake() && dialer_.backoff().is_failing() &&
+      !awaits_return()) {
     return backend::Failure{.kind = call::FailureKind::Down};
   }
   return std::nullopt;
 }
 
 void SubscriberFeed::follow_options() {
-  backoff_.set_limits(options().backoff_min, options().backoff_max);
-  if (state_ != State::Down) {
+  dialer_.backoff().set_limits(options().backoff_min, options().backoff_max);
+  if (dialer_.stage() != Stage::Down) {
     const backend::Backend::Setup& setup = backend_.setup();
     const bool is_same =
         setup.address == address_ && is_same_tls(tls_, setup.tls) && greeting() == greeting_;
     if (!is_same) {
       fail(backend::Failure{.kind = call::FailureKind::Draining});
     }
-  } else if (timer_.is_armed() && wants_connection() && !backend_.shared_health()->is_down()) {
+  } else if (dialer_.will_wake() && wants_connection() && !backend_.shared_health()->is_down()) {
     connect();  // A new address or a passed health check ends the back-off.
   }
 }
 
 void SubscriberFeed::shut() {
   close_stream();
-  timer_.cancel();
   sent_.clear();
   while (work_.pop_front() != nullptr) {
   }
@@ -113,31 +112,25 @@ void SubscriberFeed::shut() {
 
 void SubscriberFeed::connect() {
   const backend::Backend::Setup& setup = backend_.setup();
-  timer_.cancel();
   if (!setup.address.is_set()) {
-    loop_.timers().arm(timer_,
-                       loop_.now() + backoff_.on_failure(backend::next_random(random_state_)));
+    dialer_.back_off(backend::next_random(random_state_));
     return;
   }
-  auto opened = loop_.connect(setup.address,
-                              {.keepalive = true, .time_max = options().connect_timeout}, *this);
-  if (!opened || (setup.tls != nullptr && !(*opened)->start_tls(setup.tls, setup.server.host))) {
+  const base::Millis timeout = options().connect_timeout;
+  if (!dialer_.dial({setup.address, setup.tls, setup.server.host},
+                    {.keepalive = true, .time_max = timeout}, timeout)) {
     // The timer reports the failure, because the caller is still requesting the connection.
-    state_ = State::Connecting;
-    loop_.timers().arm(timer_, loop_.now());
+    dialer_.prepare();
+    dialer_.wake_after({});
     return;
   }
-  stream_ = std::move(opened).value();
   address_ = setup.address;
   tls_ = setup.tls;
   greeting_ = greeting();
   greeted_ = 0;
-  state_ = State::Connecting;
-  is_proven_ = false;
   if (!greeting_.empty()) {
-    stream_->write(greeting_.bytes());
+    dialer_.stream().write(greeting_.bytes());
   }
-  loop_.timers().arm(timer_, loop_.now() + options().connect_timeout);
 }
 
 void SubscriberFeed::on_connected() {
@@ -147,37 +140,30 @@ void SubscriberFeed::on_connected() {
 }
 
 void SubscriberFeed::on_up() {
-  state_ = State::Up;
+  dialer_.set_up();
   has_failed_ = false;
   backend_.stats().connects.add(1);
   backend_.stats().links_up.add(1);
   is_heard_ = is_asked_ = false;
-  loop_.timers().arm(timer_, loop_.now() + kFeedSilenceMax);
+  dialer_.wake_after(kFeedSilenceMax);
   loop_.defer(sync_task_);
 }
 
 void SubscriberFeed::close_stream() {
-  if (state_ == State::Up) {
+  if (dialer_.is_up()) {
     backend_.stats().links_up.sub(1);
   }
-  state_ = State::Down;
-  stream_.reset();
-  timer_.cancel();
+  dialer_.close();
   sync_task_.cancel();
   go_on_task_.cancel();
   reader_.restart();
   has_a_break_ = false;
   deliveries_ = 0;
-  if (is_delivering_) {
-    is_cut_ = true;
-  } else {
-    carry_.clear();
-  }
 }
 
 /// Closes the connection, schedules the next attempt, and reports the loss to the host.
 void SubscriberFeed::fail(const backend::Failure& failure) {
-  const bool was_proven = std::exchange(is_proven_, false);
+  const bool was_proven = dialer_.is_proven();
   has_failed_ = true;
   close_stream();
   sent_.clear();
@@ -192,12 +178,13 @@ void SubscriberFeed::fail(const backend::Failure& failure) {
   }
   // A connection that has worked is replaced at once. Otherwise the feed backs off, and new
   // channels are refused meanwhile.
-  const bool is_at_once = was_proven || failure.kind == call::FailureKind::Draining;
-  const base::Millis wait =
-      is_at_once ? base::Millis(0) : backoff_.on_failure(backend::next_random(random_state_));
-  const bool is_locked_out = backend::is_lockout(failure.refusal);
-  loop_.timers().arm(
-      timer_, loop_.now() + (is_locked_out ? std::max(wait, backend::kCredentialsRetryMin) : wait));
+  const base::Millis wait_min =
+      backend::is_lockout(failure.refusal) ? backend::kCredentialsRetryMin : base::Millis(0);
+  if (was_proven || failure.kind == call::FailureKind::Draining) {
+    dialer_.wake_after(wait_min);
+  } else {
+    dialer_.back_off(backend::next_random(random_state_), wait_min);
+  }
   if (failure.kind != call::FailureKind::Draining) {
     backend_.note_failure(failure);
   }
@@ -251,35 +238,30 @@ void SubscriberFeed::send(std::vector<Tap*>& taps) {
     bytes += resp::kPingRequest;
   }
   backend_.stats().bytes_sent.add(bytes.size());
-  stream_->write(bytes);
+  dialer_.stream().write(bytes);
   sent_.push_back(Command{.taps = std::exchange(taps, {}), .is_fenced = is_fenced});
 }
 
 void SubscriberFeed::ping() {
-  stream_->write(resp::kPingRequest);
+  dialer_.stream().write(resp::kPingRequest);
   sent_.push_back(Command{});
 }
 
 void SubscriberFeed::on_data(std::string_view bytes) {
   backend_.stats().bytes_received.add(bytes.size());
   is_heard_ = true;
-  is_delivering_ = true;
-  carry_.feed(loop_.blocks(), bytes, [this](std::string_view view) { return deliver(view); });
-  is_delivering_ = false;
-  if (std::exchange(is_cut_, false)) {
-    carry_.clear();
-  }
+  dialer_.feed(bytes, [this](std::string_view view) { return deliver(view); });
 }
 
 /// Takes whole frames from the front of `bytes`; returns how many bytes they are.
 std::size_t SubscriberFeed::deliver(std::string_view bytes) {
   std::size_t taken = 0;
   while (taken < bytes.size() && !has_a_break_) {
-    if (is_cut_) {
+    if (dialer_.is_cut()) {
       return bytes.size();  // The connection failed meanwhile, so the rest is discarded.
     }
     const std::string_view rest = bytes.substr(taken);
-    if (state_ == State::Connecting) {
+    if (dialer_.stage() == Stage::Connecting) {
       const std::size_t part = take_greeting_reply(rest);
       if (part == 0) {
         break;
@@ -298,7 +280,7 @@ std::size_t SubscriberFeed::deliver(std::string_view bytes) {
     }
     taken += parsed.value().size_bytes;
   }
-  return is_cut_ ? bytes.size() : taken;
+  return dialer_.is_cut() ? bytes.size() : taken;
 }
 
 /// Returns the number of bytes consumed, or 0 if the line is incomplete.
@@ -326,7 +308,7 @@ bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
       deliveries_ += host_.on_feed_message(*this, frame, bytes.substr(0, frame.size_bytes));
       if (deliveries_ >= kDeliveriesPerTurn) {
         has_a_break_ = true;
-        stream_->pause_reading();
+        dialer_.stream().pause_reading();
         loop_.defer(go_on_task_);
       }
       return true;
@@ -378,8 +360,8 @@ bool SubscriberFeed::take_answer(const PushFrame& frame) {
     return true;
   }
   tap.is_alone = false;
-  if (!std::exchange(is_proven_, true)) {
-    backoff_.on_success();
+  if (!dialer_.is_proven()) {
+    dialer_.set_proven();
     backend_.note_well();
   }
   host_.on_tap_present(tap);
@@ -435,51 +417,37 @@ bool SubscriberFeed::take_refusal(std::string_view line) {
 void SubscriberFeed::go_on() {
   has_a_break_ = false;
   deliveries_ = 0;
-  is_delivering_ = true;
-  carry_.feed(loop_.blocks(), {}, [this](std::string_view view) { return deliver(view); });
-  is_delivering_ = false;
-  if (std::exchange(is_cut_, false)) {
-    carry_.clear();
-  } else if (!has_a_break_ && stream_ != nullptr) {
-    stream_->resume_reading();
+  if (dialer_.feed({}, [this](std::string_view view) { return deliver(view); }) && !has_a_break_) {
+    dialer_.stream().resume_reading();
   }
 }
 
-void SubscriberFeed::on_end() {
-  on_closed(ECONNRESET);
-}
-
 void SubscriberFeed::on_closed(int error) {
-  if (state_ == State::Up && taps_.empty()) {
+  if (dialer_.is_up() && taps_.empty()) {
     close_stream();
-  } else if (state_ == State::Up) {
+  } else if (dialer_.is_up()) {
     fail(backend::Failure{.kind = call::FailureKind::Closed, .error = error, .may_have_run = true});
-  } else if (state_ == State::Connecting) {
+  } else if (dialer_.stage() == Stage::Connecting) {
     fail(backend::Failure{.kind = error == ETIMEDOUT ? call::FailureKind::ConnectTimeout
                                                      : call::FailureKind::ConnectRefused,
                           .error = error});
   }
 }
 
-void SubscriberFeed::on_timer() {
-  switch (state_) {
-    case State::Down:
-      if (wants_connection()) {
-        connect();
-      }
-      return;
-    case State::Connecting:
-      fail(stream_ == nullptr
-               ? backend::Failure{.kind = call::FailureKind::ConnectRefused, .error = EMFILE}
-               : backend::Failure{.kind = call::FailureKind::ConnectTimeout, .error = ETIMEDOUT});
-      return;
-    case State::Up:
-      check_silence();
-      return;
+void SubscriberFeed::on_wait_over() {
+  if (dialer_.stage() == Stage::Preparing) {
+    fail({.kind = call::FailureKind::ConnectRefused, .error = EMFILE});
+  } else if (wants_connection()) {
+    connect();
   }
 }
 
-void SubscriberFeed::check_silence() {
+void SubscriberFeed::on_too_slow() {
+  on_closed(ETIMEDOUT);
+}
+
+/// Checks whether the server has been silent.
+void SubscriberFeed::on_wake() {
   if (taps_.empty()) {
     close_stream();
     return;
@@ -494,7 +462,7 @@ void SubscriberFeed::check_silence() {
   if (is_asked_) {
     ping();
   }
-  loop_.timers().arm(timer_, loop_.now() + kFeedSilenceMax);
+  dialer_.wake_after(kFeedSilenceMax);
 }
 
 }  // namespace kvferry::pool

@@ -1,8 +1,7 @@
 // SubscriberFeed is the RESP2 connection on which one Redis server sends a worker the messages of
 // the channels that its clients subscribe to.
 //
-//   Down --first tap--> Connecting --greeting answered--> Up --closed, silent, bad bytes--> Down
-//     ^--- back-off -----/ refused, timeout                \--no taps for a while--> Down
+// It connects for its first tap, and closes once it has had no tap for a while.
 //
 // A tap is the subscription to one channel on this server. It has at most one command in flight:
 //
@@ -23,13 +22,9 @@
 #include <string_view>
 #include <vector>
 
-#include "core/base/carry_buffer.h"
 #include "core/base/intrusive_list.h"
 #include "core/call/subscriptions.h"
-#include "core/net/loop.h"
-#include "core/net/stream.h"
-#include "core/net/timer.h"
-#include "proxy/backend/backoff.h"
+#include "proxy/backend/dialer.h"
 #include "proxy/backend/failure_text.h"
 #include "proxy/backend/greeting.h"
 #include "proxy/pool/redis/pubsub/push_reader.h"
@@ -98,7 +93,7 @@ class FeedHost {
   ~FeedHost() = default;
 };
 
-class SubscriberFeed final : public net::StreamHandler {
+class SubscriberFeed final : public backend::DialerOwner {
  public:
   using Taps = base::List<Tap, TapTag>;
 
@@ -128,14 +123,16 @@ class SubscriberFeed final : public net::StreamHandler {
   RedisBackend& backend() const { return backend_; }
   Taps& taps() { return taps_; }
 
-  // net::StreamHandler
+  // backend::DialerOwner
   void on_connected() override;
   void on_data(std::string_view bytes) override;
-  void on_end() override;
   void on_closed(int error) override;
+  void on_wait_over() override;
+  void on_too_slow() override;
+  void on_wake() override;
 
  private:
-  enum class State : std::uint8_t { Down, Connecting, Up };
+  using Stage = backend::Dialer::Stage;
   /// A command in flight, with the taps that its replies refer to.
   struct Command {
     std::vector<Tap*> taps;  // Empty for PING.
@@ -164,38 +161,28 @@ class SubscriberFeed final : public net::StreamHandler {
   void end_fence();
   bool take_refusal(std::string_view line);
   void go_on();
-  void on_timer();
-  void check_silence();
 
   FeedHost& host_;
   net::Loop& loop_;
   RedisBackend& backend_;
-  net::StreamPtr stream_;
-  base::CarryBuffer carry_;
+  backend::Dialer dialer_;  // It is proven once a tap has been Present.
   PushReader reader_;
   // The settings of the current connection.
   backend::Greeting greeting_;
   net::Address address_;
   net::TlsContextPtr tls_;
   std::uint8_t greeted_ = 0;  // Steps of the greeting that were answered.
-  /// Fires for the next attempt (Down), the connect timeout (Connecting) or the silence check (Up).
-  net::Timer timer_;
   net::Task sync_task_;
   net::Task go_on_task_;
   base::SteadyTime awaited_until_{};
-  backend::Backoff backoff_;
   std::uint64_t random_state_;
   Taps taps_;
   Work work_;  // Taps that may need SUBSCRIBE or UNSUBSCRIBE.
   std::deque<Command> sent_;
   std::size_t deliveries_ = 0;  // Since the feed last yielded.
-  State state_ = State::Down;
-  bool is_heard_ = false;   // Data has arrived since the last silence check.
-  bool is_asked_ = false;   // The last silence check sent PING.
-  bool is_proven_ = false;  // A tap has been Present on this connection.
+  bool is_heard_ = false;       // Data has arrived since the last silence check.
+  bool is_asked_ = false;       // The last silence check sent PING.
   bool has_failed_ = false;
-  bool is_delivering_ = false;
-  bool is_cut_ = false;       // The connection was closed during deliver().
   bool has_a_break_ = false;  // The feed yields before the next message.
 };
 

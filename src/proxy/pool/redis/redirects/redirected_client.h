@@ -22,7 +22,7 @@
 #include "core/call/call.h"
 #include "core/request/client_queue.h"
 #include "proxy/backend/failure_text.h"
-#include "proxy/backend/unanswered_requests.h"
+#include "proxy/backend/link/unanswered_requests.h"
 #include "proxy/pool/redis/redirects/routes.h"
 #include "proxy/pool/redis/redirects/tracked_call.h"
 #include "proxy/pool/redis/redirects/unrouted_call.h"

@@ -87,7 +87,7 @@ void RedirectedClient::note_error(TrackedCall& tracked, std::uint32_t replies_le
 
 void RedirectedClient::note_repeats(TrackedCall& tracked) {
   const std::uint8_t repeats = tracked.call->repeats;
-  if (repeats != 0 && repeats != backend::Link::kNeverAgain && !tracked.request.is_read) {
+  if (repeats != 0 && repeats != backend::kNeverAgain && !tracked.request.is_read) {
     tracked.may_have_run = true;
   }
 }

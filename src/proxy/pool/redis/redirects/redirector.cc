@@ -6,7 +6,7 @@
 
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_ids.h"
-#include "proxy/backend/unanswered_requests.h"
+#include "proxy/backend/link/unanswered_requests.h"
 #include "proxy/placement/key_hash.h"
 #include "proxy/pool/redis/fleet/replica_reads.h"
 #include "proxy/pool/redis/redirects/redirect_policy.h"
@@ -189,7 +189,7 @@ void Redirector::scan(RedisBackend& node, Use use) {
   node.for_each_lane([&](resp::Version version, std::uint32_t database, backend::Backend& lane) {
     const LanePlace place{.node = node, .version = version, .database = database};
     lane.for_each_link([&](backend::Link& link) {
-      UnansweredRequests requests(link);
+      UnansweredRequests requests = link.unanswered();
       while (Call* const call = requests.next()) {
         use(*call, requests, place);
       }

@@ -180,7 +180,7 @@ TEST_P(McpBackendTest, WaitsForTheAddressOfAName) {
   EXPECT_EQ(std::to_string(recorder_.asked.front().second), options_.port);
   EXPECT_FALSE(a.is_done);
   backends_.on_resolved("other.example", backend_->port(), server_.address());
-  EXPECT_EQ(link().phase(), McpLink::Phase::Starting);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Preparing);
   backends_.on_resolved("backend.example", backend_->port(), server_.address());
   ASSERT_TRUE(wait_received("mg a v\r\n"));
   server_.peer().send("HD\r\n");
@@ -218,7 +218,7 @@ TEST_P(McpBackendTest, AnAnswerThatDoesNotComeIsConntimeout) {
   EXPECT_EQ(recorder_.errors.front().failure, McpFailure::ConnTimeout);
   // It may come later, and is used by the next attempt.
   backends_.on_resolved("slow.example", backend_->port(), server_.address());
-  EXPECT_EQ(link().phase(), McpLink::Phase::Resting);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Down);
 }
 
 INSTANTIATE_TEST_SUITE_P(Engines, McpBackendTest, testing::ValuesIn(test::kEngines), test::name_of);

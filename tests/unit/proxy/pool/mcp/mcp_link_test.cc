@@ -33,13 +33,13 @@ TEST_P(McpLinkTest, AsksForTheVersionBeforeAnythingElse) {
   make();
   Outcome& a = ask("a");
   ASSERT_TRUE(wait_received("version\r\n"));
-  EXPECT_EQ(link().phase(), McpLink::Phase::Validating);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Checking);
   rig_.run_turns(5);
   EXPECT_EQ(peer().data, "");
   Outcome& b = ask("b");
   peer().send("VERSION 1.6");
   rig_.run_turns(5);
-  EXPECT_EQ(link().phase(), McpLink::Phase::Validating);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Checking);
   peer().send(".45\r\ndropped");
   ASSERT_TRUE(wait_received("mg a v\r\nmg b v\r\n"));
   EXPECT_EQ(link().inflight(), 2U);
@@ -122,7 +122,7 @@ TEST_P(McpLinkTest, ARefusedConnectionIsTriedAgainUntilTheLimit) {
   EXPECT_EQ(stats_->failed.get(), 2U);
   EXPECT_EQ(stats_->marked_bad.get(), 1U);
   EXPECT_EQ(stats_->bad_links().size(), 1U);
-  EXPECT_EQ(link().phase(), McpLink::Phase::Resting);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Down);
   EXPECT_TRUE(ask("b").is_done);
   EXPECT_EQ(a.failure, call::not_sent(call::FailureKind::ConnectRefused));
 }
@@ -160,11 +160,11 @@ TEST_P(McpLinkTest, StaysBadUntilAConnectionIsValidated) {
   ASSERT_TRUE(run_until([&] { return !recorder_.bads.empty(); }));
   no_version();
   server_.restart();
-  ASSERT_TRUE(run_until([&] { return link().phase() == McpLink::Phase::Validating; }));
+  ASSERT_TRUE(run_until([&] { return link().stage() == McpLink::Stage::Checking; }));
   EXPECT_TRUE(ask("a").is_done);
   ASSERT_TRUE(wait_received("version\r\n"));
   peer().send("no\r\n");
-  ASSERT_TRUE(run_until([&] { return link().phase() == McpLink::Phase::Resting; }));
+  ASSERT_TRUE(run_until([&] { return link().stage() == McpLink::Stage::Down; }));
   // A failure of what is bad already is neither logged nor counted again.
   EXPECT_EQ(recorder_.errors.size(), 1U);
   EXPECT_EQ(stats_->marked_bad.get(), 1U);
@@ -197,7 +197,7 @@ TEST_P(McpLinkTest, MatchesRepliesInOrderHoweverTheyAreCut) {
   EXPECT_EQ(c.bytes, "XX\r\n");
   EXPECT_EQ(c.code, memcache::ReplyCode::Other);
   EXPECT_TRUE(recorder_.errors.empty());
-  EXPECT_EQ(link().phase(), McpLink::Phase::Ready);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Up);
 }
 
 TEST_P(McpLinkTest, ServerErrorKeepsTheConnection) {
@@ -438,7 +438,7 @@ TEST_P(McpLinkTest, AnIdleConnectionMayBeSilent) {
   peer().send("HD\r\n");
   ASSERT_TRUE(run_until([&] { return a.is_done; }));
   rig_.run_for(Millis(120));
-  EXPECT_EQ(link().phase(), McpLink::Phase::Ready);
+  EXPECT_EQ(link().stage(), McpLink::Stage::Up);
   Outcome& b = ask("b");  // Its time begins now.
   ASSERT_TRUE(wait_received("mg b v\r\n"));
   EXPECT_FALSE(b.is_done);

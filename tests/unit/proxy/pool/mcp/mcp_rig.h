@@ -94,7 +94,7 @@ class McpRig : public backend::PoolRig {
   }
   McpLink& link(std::size_t index = 0) { return *backend_->links().at(index); }
   bool wait_ready(std::size_t index = 0) {
-    return run_until([&] { return link(index).phase() == McpLink::Phase::Ready; });
+    return run_until([&] { return link(index).stage() == McpLink::Stage::Up; });
   }
   void make_ready() {
     make();
