@@ -8,7 +8,6 @@ from support.backlog import (BEYOND_TAIL_BYTES, KEY, KEY_BYTES, TAG, BacklogRing
                              temporary_keys)
 from support.converging_ring import name_of
 from support.faulty_ring import frozen
-from support.releases import OLD_BINARY, needs_release
 
 SOURCE_BYTES = KEY_BYTES // 16  # Even so, a key travels in several pieces.
 LIST, SET, ZSET, STREAM, OTHER_STREAM, BITS = (TAG + name for name in ("list", "set", "zset", "stream", "stream2", "bits"))
@@ -121,19 +120,3 @@ def test_a_follower_catches_up_although_more_than_the_tail_is_written_during_its
         assert figure(leader, "cmdstat_copy") + figure(own, "cmdstat_copy") == 1
         assert max(figure(node, "used_memory_peak") for node in (leader, own)) < 2.5 * used
         ring.wait_same_digests()
-
-
-@needs_release("0.6.0")
-@pytest.mark.parametrize("old, kind", [("sources", "zset"), ("receiver", "list")])
-def test_a_ring_with_members_of_the_previous_release_heals(tmp_path, io, old, kind):
-    with BacklogRing(tmp_path, io) as ring:
-        new = ring.nodes[0].program
-        for node in ring.nodes:
-            node.program = OLD_BINARY if old == "sources" else new
-        _, receiver, own = ring.start_all().fill_key(kind).leader_first()
-        receiver.program = OLD_BINARY if old == "receiver" else new
-        with ring.busy(own, changes(kind)):
-            ring.replace(receiver)
-            ring.wait_healed()
-        ring.wait_same_digests()
-        assert not ring.logged("malformed")

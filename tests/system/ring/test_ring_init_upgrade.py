@@ -1,6 +1,6 @@
 """A ring from the `ring init` of the previous release is upgraded node by node under load, and no node has to recover.
 
-KVFERRY_OLD_BINARY names that release, which must be 0.4.0 or later, and 0.6.0 or later for the managed store.
+KVFERRY_OLD_BINARY names that release.
 """
 
 import contextlib
@@ -12,9 +12,9 @@ import pytest
 
 from support.backlog import console_of
 from support.faulty_ring import restarted, upgraded_in_place
-from support.releases import OLD_BINARY, OLD_VERSION, needs_release
+from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
-from support.ring_backup import fails, succeeds
+from support.ring_backup import succeeds
 from support.ring_shapes import LAYOUTS
 from support.serial_history import STORE_FORMS, STRINGS, SerialWorkload
 from support.trial_ring import DOUBT, RECOVERY, TrialRing, change_attributes, numbered
@@ -104,8 +104,6 @@ def test_a_new_ring_goes_back_with_its_files_and_takes_its_new_backup(tmp_path, 
                 ring.wait_healthy()
             assert ring.read(node, values) == values
             assert ring.insist(node, "FLUSHALL") == b"OK"
-            if OLD_VERSION == "0.7.0":
-                assert "format 4" in fails("restore", console_of(node), backup)
         succeeds("restore", console_of(node), backup)
         assert ring.read(node, values) == values
 
@@ -131,28 +129,6 @@ def test_an_upgraded_ring_goes_back_node_by_node(tmp_path, store):
         for node in ring.nodes:
             assert ring.read(node, values) == values
         ring.wait_stored(values)
-
-
-@pytest.mark.parametrize("store", ["durable", "memory"])
-@needs_release("0.4.0")
-def test_databases_and_long_keys_are_refused_until_the_last_node_is_upgraded(tmp_path, store):
-    requests = [(1, "SET", "k", "v"), (0, "SET", "k" * 251, "v"), (0, "SET", "", "v"),
-                (0, "EVAL", "return redis.call('SET', ('k'):rep(300), 'v')", 0)]
-
-    def replies_of(node) -> list:
-        with ring.client(node) as client:
-            return [client.value(*words) if client.value("SELECT", database) == b"OK" else "refused"
-                    for database, *words in requests]
-
-    with old_ring(tmp_path, store) as ring:
-        for node in ring.leader_first():
-            assert not [reply for each in ring.nodes for reply in replies_of(each) if reply == b"OK"]
-            assert ring.insist(node, "DBSIZE") == 0
-            with restarted(ring, node):
-                pass
-            ring.wait_healthy()
-        for node in ring.nodes:
-            ring.wait(lambda node=node: replies_of(node) == [b"OK"] * len(requests), "the node accepts all keys")
 
 
 @pytest.mark.parametrize("store", ["durable", "redis"])

@@ -1,18 +1,10 @@
-"""The item size limit of a ring rises node by node, and meanwhile no node accepts a value that another could not store.
-
-KVFERRY_OLD_BINARY may name release 0.3.0, whose default limit is lower.
-"""
+"""The item size limit of a ring rises node by node, and meanwhile no node accepts a value that another could not store."""
 
 import os
-from unittest import mock
-
-import pytest
 
 from support.faulty_ring import FaultyRing, restarted
-from support.kvferry import program
 from support.memcached import Memcached
 from support.pooled_ring import DurableStore
-from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.wire import storage
 
@@ -28,15 +20,10 @@ class LimitedRing(FaultyRing):
         return super().config(node, **more).replace("kvferry:\n", "kvferry:\n" + self.store_keys)
 
 
-@pytest.mark.parametrize("binary, store_keys", [
-    pytest.param(program(), "  store: {item_size_max: 1mb}\n", id="setting"),
-    pytest.param(OLD_BINARY, "", id="release",
-                 marks=needs_release("0.3.0"))])
-def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io, binary, store_keys):
+def test_a_large_value_is_refused_until_every_node_takes_it(tmp_path, io):
     with LimitedRing(tmp_path, io, kind="durable-redis") as ring:
-        ring.store_keys = store_keys
-        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": str(binary)}):
-            first = ring.start_all().wait_preferred_leaders().leader()
+        ring.store_keys = "  store: {item_size_max: 1mb}\n"
+        first = ring.start_all().wait_preferred_leaders().leader()
         ring.store_keys = ""
         *earlier, last = [first, *ring.others(first)]
         for count, node in enumerate(earlier, 1):

@@ -1,6 +1,6 @@
-"""A ring of an earlier release is upgraded node by node under load. It keeps its id, or gains one without a command.
+"""A ring of the previous release is upgraded node by node under load, and keeps its id.
 
-KVFERRY_OLD_BINARY names that release, which may speak any protocol.
+KVFERRY_OLD_BINARY names that release.
 """
 
 import contextlib
@@ -22,8 +22,8 @@ pytestmark = needs_release()
 
 
 def identities(ring) -> set:
-    """Returns the different pairs of ring id and generation that the nodes report. A node before 0.3.0 reports neither."""
-    return {(report.get("ring_id", ""), report.get("generation", 0)) for report in map(ring.report, ring.nodes)}
+    """Returns the different pairs of ring id and generation that the nodes report."""
+    return {(report["ring_id"], report["generation"]) for report in map(ring.report, ring.nodes)}
 
 
 def wait_one_identity(ring) -> tuple:
@@ -68,23 +68,17 @@ def test_an_upgraded_ring_has_one_id_and_loses_nothing(tmp_path, kind, restart):
         with ring.strings(ring.nodes[0]) as client:
             assert client.delete("key:0")
         values["key:0"] = None
-        # Protocol 1 is not strictly serializable, so its rings get only the weaker check until the upgrade is complete.
-        has_logs = ring.report(ring.nodes[0]).get("protocol", 1) >= 2
-        old_identity = wait_one_identity(ring) if "ring_id" in ring.report(ring.nodes[0]) else ("", 0)
-
+        identity = wait_one_identity(ring)
         clients = [(node, "DC_QUORUM") for node in ring.nodes * 2]
         with Workload(ring, clients, commands=COMMANDS if is_redis else STRING_COMMANDS) as workload:
-            with serial_load(ring) if has_logs else contextlib.nullcontext():
+            with serial_load(ring):
                 for node in ring.nodes:
                     workload.wait_acknowledged(100)
-                    assert identities(ring) == {old_identity}
+                    assert identities(ring) == {identity}
                     with restart(ring, node):
                         workload.wait_acknowledged(50)
-                    ring.wait_serving()
-                    if has_logs:
-                        ring.wait_healthy()
-                identity = wait_one_identity(ring.wait_healthy())
-                assert old_identity in (identity, ("", 0))
+                    ring.wait_healthy()
+                assert wait_one_identity(ring) == identity
                 workload.wait_acknowledged(100)
         keys = values.keys() | {request.key for request in workload.requests}
         upgraded = stored_contents(ring, is_redis, keys)

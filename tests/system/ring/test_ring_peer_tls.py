@@ -124,7 +124,7 @@ def test_a_running_ring_gets_tls_without_a_clients_error(reader, store):
     add_tls_under_load(reader)
 
 
-@needs_release("0.8.0")
+@needs_release()
 def test_a_ring_of_the_earlier_release_gets_tls_and_can_still_go_back(reader):
     reader.site.install_package(OLD_BINARY)
     start_ring(reader, "")

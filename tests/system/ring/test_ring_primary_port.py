@@ -1,19 +1,15 @@
 """At `primary_listen`, only the node that Sentinel names calls itself a primary, and the others are its replicas."""
 
 import contextlib
-import os
 import re
 import time
-from unittest import mock
 
 import pytest
 import redis
 
 from support.certificates import Authority
 from support.faulty_ring import frozen, killed, upgraded_in_place
-from support.kvferry import program
 from support.redis import value_of
-from support.releases import OLD_BINARY
 from support.ring import engine_in_turn
 from support.ring_shapes import ShapedRing, on_shapes
 from support.sentinel_ring import SentinelRing, fields_of, reply_or_none
@@ -128,16 +124,14 @@ def test_the_state_of_the_replicas_is_published(ring):
 
 
 def test_a_node_without_the_port_is_no_replica_and_names_the_port_of_others(tmp_path, cleanup):
-    """With KVFERRY_OLD_BINARY, that node runs the earlier release."""
     ring = SentinelRing(tmp_path, engine_in_turn(1), kind="durable-redis", has_primary_port=True)
     cleanup.add(ring.stop)
     *others, plain = ring.nodes
     plain.named_port = plain.client_port
-    with mock.patch.dict(os.environ, KVFERRY_BINARY=OLD_BINARY or str(program())):
-        ring.start(plain)
+    ring.start(plain)
     primary = ring.start_all(others).wait_preferred_leaders().wait_primary()
     replicas = {address_of(node) for node in others if node is not primary}
-    for node in others if OLD_BINARY else ring.nodes:
+    for node in ring.nodes:
         ring.wait(lambda node=node: set(replicas_at(ring, node)) == replicas, "the node lists the members with the port")
 
 

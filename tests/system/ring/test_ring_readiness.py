@@ -130,7 +130,7 @@ def test_a_healthy_ring_of_any_shape_passes_both_checks_after_a_restart(tmp_path
             wait_passing(node)
 
 
-@needs_release("0.8.0")
+@needs_release()
 def test_the_first_upgraded_node_waits_until_the_earlier_release_reaches_it(tmp_path, cleanup):
     ring = MovingRing(tmp_path, cleanup)
     first, second, old = ring.start(OLD_BINARY)

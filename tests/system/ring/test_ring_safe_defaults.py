@@ -194,7 +194,7 @@ def replace_under_load(ring, node, start, written: dict):
         traffic.wait_progress()
 
 
-@needs_release("0.8.0")
+@needs_release()
 def test_two_sites_whose_files_say_nothing_are_upgraded_under_load_and_go_back(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(0), TWO_SITES, "durable-redis", ordering_datacenter="east") as ring:
         for node in ring.nodes:
@@ -207,7 +207,7 @@ def test_two_sites_whose_files_say_nothing_are_upgraded_under_load_and_go_back(t
         ring.wait_stored(written)
 
 
-@needs_release("0.8.0")
+@needs_release()
 def test_a_ring_whose_files_imply_convergence_gets_it_with_its_last_upgraded_node(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(1), kind="durable-redis", **UNDECIDED) as ring:
         for node in ring.nodes:

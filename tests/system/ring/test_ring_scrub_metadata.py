@@ -193,7 +193,7 @@ def test_replicas_on_different_servers_do_not_differ_under_load(tmp_path):
         assert scrub_under_load(ring.start_all()) == 0
 
 
-@needs_release("0.8.0")
+@needs_release()
 def test_a_node_of_an_earlier_release_causes_no_difference(tmp_path):
     with BacklogRing(tmp_path, engine_in_turn(0), server="redis8") as ring:
         ring.nodes[0].program = OLD_BINARY

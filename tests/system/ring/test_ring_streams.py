@@ -7,8 +7,7 @@ import pytest
 from support.backlog import KEY, KEY_BYTES, BacklogRing, ask_store, changes, console_of, figure, pipeline, rack_of
 from support.converging_ring import name_of
 from support.managed_ring import server_program
-from support.releases import OLD_BINARY, needs_release
-from support.ring_backup import fails, succeeds
+from support.ring_backup import succeeds
 from support.ring_shapes import LAYOUTS
 from support.streams import differing_streams, fill_streams, send_in_batches, stream_states, worked_stream
 
@@ -122,28 +121,3 @@ def test_a_stream_that_commands_cannot_rebuild_travels_as_a_dump(tmp_path, io, s
         ring.replace(replaced)
         ring.wait_healed()
         assert differing_streams(stream_states(leader), replaced) == [] and figure(replaced, "cmdstat_restore") == 1
-
-
-@needs_release("0.7.0")
-@pytest.mark.parametrize("old", ["sources", "receiver"])
-def test_members_of_the_previous_release_send_and_receive_streams_as_dumps(tmp_path, io, old):
-    with BacklogRing(tmp_path, io) as ring:
-        new = ring.nodes[0].program
-        for node in ring.nodes:
-            node.program = OLD_BINARY if old == "sources" else new
-        _, receiver, own = ring.start_all().leader_first()
-        expected = fill(ring)
-        if old == "receiver":
-            succeeds("backup", console_of(own), tmp_path / "parts.kvb")
-        receiver.program = OLD_BINARY if old == "receiver" else new
-        ring.replace(receiver)
-        ring.wait_healed()
-        assert differing_streams(expected, receiver) == [] and figure(receiver, "cmdstat_restore") >= len(expected)
-
-        for node in (own, receiver):
-            if old == "receiver":
-                error = fails("restore", console_of(node), "--replace", tmp_path / "parts.kvb")
-                assert "upgrade all nodes" in error and "Nothing was restored" in error
-            back_up_and_restore(ring, node, tmp_path / "dumps.kvb")
-            ring.wait(lambda: not any(differing_streams(expected, each) for each in ring.nodes), "each node has the streams")
-        assert not ring.logged("malformed")

@@ -1,24 +1,15 @@
-"""A durable store that exceeds its cache overwrites keys without reading them, and keeps exact counts.
+"""A durable store that exceeds its cache overwrites keys without reading them, and keeps exact counts."""
 
-With KVFERRY_OLD_BINARY, an earlier release also gets the directories that this one leaves.
-"""
-
-import os
 import random
-import subprocess
 import tarfile
 from pathlib import Path
-from unittest import mock
 
 import pytest
 
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, info, pipeline
-from support.faulty_ring import FaultyRing
 from support.kvferry import Kvferry
 from support.process import wait_for
 from support.redis import request
-from support.releases import OLD_BINARY, needs_release
-from support.ring import engine_in_turn
 from support.slow_disk import SlowDisk
 from support.wire import Wire, storage
 
@@ -26,7 +17,6 @@ FIXTURE = Path(__file__).resolve().parents[2] / "data/durable/layout3.tar.gz"
 KEYS = 20_000
 BATCH = 500
 FAR_MS = 4_000_000_000_000
-needs_old_binary = needs_release("0.3.0")
 
 
 @pytest.fixture(name="start")
@@ -154,66 +144,3 @@ def test_a_killed_follower_of_layout_3_opens_whole(start, tmp_path):
         assert_exact_counts(server)
         server.stop()
         assert layout_of(tmp_path / "data") == 3
-
-
-def assert_refused_by_old_release(path: Path):
-    def contents():
-        return {file: file.read_bytes() for file in path.rglob("*") if file.is_file()}
-    before, config = contents(), path.with_suffix(".yml")
-    config.write_text(durable_pool(path))
-    result = subprocess.run([OLD_BINARY, "-c", config], capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
-    assert result.returncode == 1 and "has layout version 3" in result.stderr
-    assert contents() == before
-
-
-@needs_old_binary
-def test_an_earlier_release_opens_a_store_again_after_an_orderly_stop(start, tmp_path):
-    def start_old():
-        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
-            return start()
-
-    chosen, server = random.Random(2), start_old()
-    for _ in range(2):
-        with connect(server) as client:
-            fill(client)
-        server.process.kill()
-        server = start()
-        overwrite_until_blind(server, tmp_path / "data", chosen)
-        server.process.kill()
-        assert_refused_by_old_release(tmp_path / "data")
-        server = start()
-        assert_exact_counts(server)
-        server.stop()
-        server = start_old()
-        assert_exact_counts(server)
-
-
-@needs_old_binary
-def test_a_ring_node_migrates_as_it_is_written_and_goes_back_with_an_empty_directory(tmp_path):
-    def start_old(node):
-        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
-            ring.start(node)
-
-    with FaultyRing(tmp_path, engine_in_turn(0), kind="durable-redis") as ring:
-        for node in ring.nodes:
-            start_old(node)
-        first, _, last = ring.wait_serving().nodes
-        values = ring.fill(first, 100)
-        for number in range(3):
-            ring.wait_stored(values)
-            ring.kill(last)
-            ring.start(last)
-            ring.wait_serving().wait_healthy()
-            with ring.strings(first) as client:
-                for key in list(values)[number::5]:
-                    values[key] = b"changed %d" % number
-                    assert client.set(key, values[key])
-        ring.wait_stored(values)
-        ring.wait(lambda: ring.report(last)["records"] == len(values), "each key has one version")
-        assert ring.report(last)["counters"]["store_resets"] == 0
-
-        ring.terminate(last)
-        assert_refused_by_old_release(last.store.path)
-        last.store.path.rename(tmp_path / "upgraded")
-        start_old(last)
-        ring.wait_serving().wait_stored(values)

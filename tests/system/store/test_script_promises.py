@@ -4,19 +4,17 @@ import contextlib
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from unittest import mock
 
 import pytest
 
 from support import flash
 from support.converging_ring import ConvergingRing
 from support.durable import PATIENCE_SECONDS, connect, durable_pool, pipeline
-from support.faulty_ring import FaultyRing, restarted
+from support.faulty_ring import FaultyRing
 from support.kvferry import Kvferry, store as cache_pool
 from support.ports import free_port
 from support.process import IS_SANITIZED, wait_for
 from support.redis import RedisWire, ReplyError, request
-from support.releases import OLD_BINARY, needs_release
 from support.ring import engine_in_turn
 from support.script_stores import STORES, running_store
 from support.wire import Wire
@@ -227,34 +225,6 @@ def test_a_ring_without_convergence_refuses_scripts(tmp_path):
         with ring.client(ring.nodes[0]) as client:
             assert "convergence" in error_of(client, "return redis.call('INCR', KEYS[1])", 1, "runs")
             assert client.value("GET", "runs") is None
-
-
-@needs_release("0.3.0")
-@pytest.mark.parametrize("kind", RING_KINDS)
-def test_a_ring_refuses_scripts_until_its_last_member_is_upgraded(tmp_path, kind):
-    script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, "runs"]
-    with FaultyRing(tmp_path, engine_in_turn(RING_KINDS.index(kind)), kind=kind) as ring:
-        def assert_refused(nodes):
-            for node in nodes:
-                with ring.client(node) as client:
-                    assert "upgrade" in str(client.value(*script))
-                    assert "upgrade" in str(pipeline(client, [["MULTI"], script, ["EXEC"]]))
-                    assert client.value("GET", "runs") is None
-
-        with mock.patch.dict(os.environ, {"KVFERRY_BINARY": OLD_BINARY}):
-            ring.start_all()
-        for count, node in enumerate(ring.nodes):
-            assert_refused(ring.nodes[:count])
-            with restarted(ring, node):
-                if node is ring.nodes[-1]:
-                    ring.wait_state(node, "down", seen_by=ring.running())
-                    ring.leader()
-                    assert_refused(ring.running())
-            ring.wait_healthy()
-        for count, node in enumerate(ring.nodes):
-            with ring.client(node) as client:
-                ring.wait(lambda: client.value(*script) == count + 1, "the node runs scripts")
-        ring.wait_stored({"runs": b"3"})
 
 
 # Isolation
