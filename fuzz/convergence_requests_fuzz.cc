@@ -71,7 +71,7 @@ class Player {
   void play() {
     const std::uint8_t first = input_.byte();
     for (Machine* const machine : cluster_.members()) {
-      machine->protocol = first % 2 == 0 ? 1 : kListProtocol;
+      machine->withholds_logs = first % 2 == 0;
       cluster_.start(*machine);
     }
     run_.world().run_for(base::Millis(first * 2));

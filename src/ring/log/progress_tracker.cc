@@ -145,8 +145,7 @@ Sequence ProgressTracker::last_for_voter(MemberIndex index) const {
   // is already on the leader's disk. If it got an entry before the leader's fsync had ended, it
   // would acknowledge to its client a write that is only on its own disk.
   const bool can_wait =
-      context_.outbox.path_speaks(context_.group.members[index].id, kUnsyncedEntryProtocol) ||
-      !context_.tuning.has(Safeguard::UnsyncedNeedsProtocol);
+      context_.outbox.path_speaks(context_.group.members[index].id, kUnsyncedEntryProtocol);
   return can_wait ? last : synced();
 }
 
@@ -181,8 +180,7 @@ void ProgressTracker::add_synced(MemberIndex index, Append& append) {
   if (context_.outbox.path_speaks(context_.group.members[index].id, kUnsyncedEntryProtocol)) {
     append.synced = synced();
   }
-  KVF_CHECK(!has_unsynced || append.synced ||
-            !context_.tuning.has(Safeguard::UnsyncedNeedsProtocol));
+  KVF_CHECK(!has_unsynced || append.synced);
   follower.unsynced = follower.sent > synced() ? follower.sent : Sequence();
   follower.awaits_sync = false;
 }

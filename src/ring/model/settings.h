@@ -51,7 +51,6 @@ enum class Safeguard : std::uint8_t {
   CountAfterSync,
   AnswerAfterSync,
   CommitAfterSync,
-  UnsyncedNeedsProtocol,
   FlushAtSeenPosition,
   FlushAfterCommit,
   ReplayFromSameTerm,
@@ -237,6 +236,9 @@ struct Settings {
   /// The highest version of the peer protocol that the node offers.
   std::uint32_t protocol = kLatestProtocol;
   LogTuning log{};
+  /// The node never reports that it can switch to logs, so its ring keeps ordering each key with
+  /// Paxos. The simulation tests that path's safety rules in such rings.
+  bool withholds_logs_for_test = false;
   Safeguard removed_for_test = Safeguard::None;
 
   /// Whether the safety rule `safeguard` is enabled. Outside tests, every rule is enabled.

@@ -57,8 +57,8 @@ class Load {
         stage_.run.fail("request " + std::to_string(client.request->command.element) + " fails");
       } else if (sends) {
         const Kind kind = stage_.run.one_of({Kind::Get, Kind::Set, Kind::Append, Kind::Take});
-        // Protocol 1 can fail an update when two nodes write one key while its leader changes.
-        const bool shares_key = stage_.cluster.layout().settings.protocol >= kLogProtocol;
+        // Without logs, an update can fail when two nodes write one key while its leader changes.
+        const bool shares_key = !stage_.cluster.layout().settings.withholds_logs_for_test;
         const std::string_view key = std::string_view("abc").substr(shares_key ? 0 : seat.value, 1);
         client = {&stage_.send(seat, kind, key), stage_.run.now()};
       }
@@ -94,7 +94,7 @@ std::int64_t longest_wait_in_restart(LogStage& stage, MemberIndex seat) {
   load.run_until("the drain", [&] { return machine.engine()->is_drained(); });
   stage.cluster.kill(machine);
   load.run_for(Millis(300));
-  machine.protocol = kLatestProtocol;
+  machine.withholds_logs = false;
   stage.cluster.start(machine);
   load.run_for(Millis(600));
   return load.end();
@@ -204,28 +204,15 @@ TEST_P(LogAvailability, ARollingRestartFailsNothing) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndSwitchesToTheLog) {
+TEST_P(LogAvailability, RestartsWithoutLogsAndTheSwitchToLogsFailNothing) {
   Layout layout = real_layout();
-  layout.settings.protocol = 1;
+  layout.settings.withholds_logs_for_test = true;
   LogStage stage(GetParam(), layout);
   for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_EQ(stage.report(0).protocol, 1U);
     EXPECT_LE(longest_wait_in_restart(stage, seat), 1'000);
   }
-  EXPECT_EQ(stage.report(0).protocol, kLogProtocol);
-  EXPECT_EQ(stage.finish(), "");
-}
-
-TEST_P(LogAvailability, ARollingUpgradeFailsNothingAndGivesTheRingItsId) {
-  Layout layout = real_layout();
-  layout.settings.protocol = kLogProtocol;
-  LogStage stage(GetParam(), layout);
-  for (MemberIndex seat = 0; seat < 3; ++seat) {
-    EXPECT_EQ(stage.report(0).ring_id, "");
-    EXPECT_LT(longest_wait_in_restart(stage, seat), LogTuning().election_timeout.count() / 2);
-  }
-  EXPECT_NE(stage.report(0).ring_id, "");
-  EXPECT_EQ(stage.report(0).ring_id, stage.report(2).ring_id);
+  EXPECT_EQ(stage.report(0).protocol, 2U);
   EXPECT_EQ(stage.finish(), "");
 }
 

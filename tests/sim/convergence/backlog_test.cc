@@ -101,8 +101,6 @@ class Backlog : public LogStage {
   }
 
   void reduce_load() { interval_ *= 20; }
-  /// It takes effect when the follower next starts.
-  void downgrade_follower() { follower_.protocol = kTransferProtocol - 1; }
 
   /// Returns when the event is over, and only the healing remains.
   void cause(Event event) {
@@ -312,13 +310,7 @@ using Script = void (*)(Backlog&);
 
 void heal_after_any_event(Backlog& ring) {
   ring.begin_load(ring.run.one_of({kAmpleHost, kAmpleHost, kAmpleLimit}));
-  const auto event = static_cast<Event>(ring.run.below(kEventNames.size()));
-  // An earlier protocol cannot fetch two keys at one instant, so it needs split moves.
-  if (event == Event::Replacement && ring.cluster.layout().split_chance == 1 &&
-      ring.run.chance(0.3)) {
-    ring.downgrade_follower();
-  }
-  ring.cause(event);
+  ring.cause(static_cast<Event>(ring.run.below(kEventNames.size())));
 }
 
 void lack_room(Backlog& ring) {

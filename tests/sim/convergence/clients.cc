@@ -90,10 +90,8 @@ const Clients::Request* Clients::flush(Machine& machine) {
   }
   Request& request = begin(machine, Operation::Kind::Flush, Consistency::DcEachSafeQuorum,
                            {.kind = Command::Kind::Delete, .keys = keys});
-  // A walk can miss a key that has yet to arrive from another datacenter, or from a member with
-  // protocol 1, which cannot list its keys.
-  request.is_durable = cluster_.layout().datacenters.size() == 1 &&
-                       cluster_.layout().settings.protocol >= kLogProtocol;
+  // A walk can miss a key that has yet to arrive from another datacenter.
+  request.is_durable = cluster_.layout().datacenters.size() == 1;
   cluster_.ledger().has_flushes = true;
   flushes_.push_back(&request);
   record(request);

@@ -124,9 +124,8 @@ std::vector<Machine*> Cluster::owners_of(const std::string& key) {
 
 Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
                               std::uint32_t token) {
-  const std::uint32_t protocol =
-      machines_.empty() ? layout_.settings.protocol
-                        : std::ranges::max_element(machines_, {}, &Machine::protocol)->protocol;
+  const bool withholds_logs = layout_.settings.withholds_logs_for_test &&
+                              std::ranges::all_of(machines_, &Machine::withholds_logs);
   Machine& machine = machines_.emplace_back();
   machine.address = {.machine = machines_.size() - 1, .datacenter = datacenter};
   machine.node = {
@@ -136,7 +135,7 @@ Machine& Cluster::add_machine(std::size_t datacenter, const std::string& rack,
                       token != 0 ? token : static_cast<std::uint32_t>(run_.world().random())}},
       .name = machine.address.name()};
   machine.id = id_of(machine.node);
-  machine.protocol = protocol;
+  machine.withholds_logs = withholds_logs;
   machine.server.is_cache = layout_.are_caches;
   machine.server.has_databases = layout_.has_databases;
   machine.server.name = machine.node.name;
@@ -181,7 +180,7 @@ void Cluster::start(Machine& machine) {
     machine.has_store_without_id = true;  // The ring may have got its id without this newcomer.
   }
   Settings settings = layout_.settings;
-  settings.protocol = machine.protocol;
+  settings.withholds_logs_for_test = machine.withholds_logs;
   settings.options.ordering_datacenter =
       machine.ordering_in_file.value_or(settings.options.ordering_datacenter);
   processes_.push_back(std::make_unique<Process>(run_, fabric_, machine, ledger_, settings,
@@ -224,14 +223,7 @@ void Cluster::announce(Machine& machine, const Machine* omitted) {
 
 bool Cluster::expects_logs() {
   return layout_.settings.options.ordering_datacenter != ring::kLocalOrdering &&
-         std::ranges::count(members(), 1U, &Machine::protocol) == 0;
-}
-
-bool Cluster::expects_list() {
-  const std::vector<Machine*> all = members();
-  return all.size() > 1 && std::ranges::all_of(all, [](const Machine* one) {
-           return one->protocol >= kListProtocol;
-         });
+         std::ranges::none_of(members(), &Machine::withholds_logs);
 }
 
 bool Cluster::has_switched_to_logs() {

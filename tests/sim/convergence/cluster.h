@@ -62,10 +62,8 @@ class Cluster {
   /// Lets discovery update a node's ring. It wrongly leaves out `omitted`, unless that is null.
   void announce(Machine& machine, const Machine* omitted = nullptr);
 
-  /// Whether the ring should have logs, by its settings and the programs of its members.
+  /// Whether the ring should have logs, by the settings of its members.
   bool expects_logs();
-  /// Whether the ring should have an id and a list of members.
-  bool expects_list();
   /// Whether all members have been seen to use logs, now or earlier.
   bool has_switched_to_logs();
   /// Whether the promises still hold if this machine's store loses data now.

@@ -61,7 +61,7 @@ constexpr std::array kRequiredEvents = {
     "requests with several keys",
     "retries answered from the log",
     "rings of two datacenters",
-    "rings upgraded",
+    "rings switched to logs under load",
     "rings with an incapable member",
     "rollbacks",
     "scripts with undeclared keys",
@@ -112,7 +112,7 @@ TEST_P(ConvergenceSim, KeepsThePromisesAcrossPlannedFailovers) {
   Statistics statistics;
   kvferry::sim::run_seeds(GetParam(), [&](std::uint64_t seed) {
     if (seed % kStride == 0) {
-      EXPECT_EQ(run_random(seed, statistics, Safeguard::None, Protocols::WithFailovers), "");
+      EXPECT_EQ(run_random(seed, statistics, Safeguard::None, RingKind::WithFailovers), "");
     }
   });
   std::cout << statistics["failovers"] << " failovers\n";
@@ -231,10 +231,9 @@ struct Removal {
     if (safeguard > Safeguard::InheritFlush && safeguard <= Safeguard::EqualFlushStamps) {
       return run_random_flushes(seed, statistics, removed);
     }
-    const auto protocols =
-        safeguard < Safeguard::OneVotePerTerm ? Protocols::OnlyFirst : Protocols::Any;
+    const auto kind = safeguard < Safeguard::OneVotePerTerm ? RingKind::WithoutLogs : RingKind::Any;
     return scenario != nullptr ? scenario(seed, removed)
-                               : run_random(seed, statistics, removed, protocols);
+                               : run_random(seed, statistics, removed, kind);
   }
   friend std::ostream& operator<<(std::ostream& out, const Removal& removal) {
     return out << removal.name;
@@ -273,7 +272,6 @@ constexpr auto kRemovals = std::to_array<Removal>({
     {"CountAfterSync", Safeguard::CountAfterSync, 1, run_crash_before_sync},
     {"AnswerAfterSync", Safeguard::AnswerAfterSync, 1, run_crash_before_sync},
     {"CommitAfterSync", Safeguard::CommitAfterSync, 1, run_crash_before_sync},
-    {"UnsyncedNeedsProtocol", Safeguard::UnsyncedNeedsProtocol, 1, run_crash_beside_old_followers},
     {"FlushAtSeenPosition", Safeguard::FlushAtSeenPosition, 1, run_late_flush},
     {"FlushAfterCommit", Safeguard::FlushAfterCommit, 1, run_uncommitted_flush},
     {"ReplayFromSameTerm", Safeguard::ReplayFromSameTerm, 1, run_reused_term_number},

@@ -113,15 +113,13 @@ TEST_P(Doubting, AStepOfAllClocksStopsNoRingOfThreeThatLacksANode) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(Doubting, AnUpgradeTakesNoSteadyOffsetForAStep) {
-  Layout layout = real_layout();
-  layout.settings.protocol = kListProtocol;
-  DoubtStage stage(GetParam(), layout);
-  // The earlier release has stored no measurement, so the offset may be as old as the ring.
+TEST_P(Doubting, AStoreOfFormatThreeTakesNoSteadyOffsetForAStep) {
+  DoubtStage stage(GetParam(), real_layout());
+  // That format has no measurement of the clock, so the offset may be as old as the ring.
   stage.simulation.stop_all();
   stage.node(1).clock_offset_ms = 10'000;
   for (Machine* const machine : stage.cluster.members()) {
-    machine->protocol = kLatestProtocol;
+    machine->server.image.use_earlier_format(true);
   }
   stage.simulation.start_all();
   stage.run_for(Seconds(10));

@@ -36,6 +36,8 @@ struct StoreImage {
   Stamp last_flush() const;
   bool knows_committed(const Version& version) const;
   void set_hard_state(std::uint64_t slot, std::string_view bytes);
+  /// Removes what a store of node state format 3 lacks, or with `has_ring_id` false, of format 2.
+  void use_earlier_format(bool has_ring_id);
 };
 
 /// What a store cannot do, or does slowly. The defaults set no limit.

@@ -71,6 +71,20 @@ bool needs_memory(const LogRequest& request) {
 
 }  // namespace
 
+void StoreImage::use_earlier_format(bool has_ring_id) {
+  NodeState earlier = parse_node_state(state).value();
+  earlier.v4.reset();
+  earlier.members = has_ring_id ? earlier.members : ListState();
+  state = serialize(earlier);
+  committed.clear();
+  for (auto& [slot, bytes] : hard_state) {
+    if (log::HardState saved; slot != kFlushStampsSlot && decode(bytes, saved)) {
+      saved.provenance.reset();
+      bytes = encode(saved);
+    }
+  }
+}
+
 FlushStamps StoreImage::flushes() const {
   const auto stored = hard_state.find(kFlushStampsSlot);
   return FlushStamps::parse(stored == hard_state.end() ? "" : stored->second)

@@ -99,13 +99,11 @@ TEST(Flush, SucceedsWhileOtherNodesKeepTheLogGrowing) {
   EXPECT_TRUE(std::ranges::all_of(writes, &Clients::Request::has_succeeded));
 }
 
-TEST(Flush, DeletesKeyByKeyBesideAnEarlierReleaseOrInSeveralRangesOrDatacenters) {
-  std::vector<Layout> layouts = {real_layout(), real_layout(), real_layout(3, 1)};
-  layouts[0].settings.protocol = kForkCheckProtocol;
-  layouts[1].datacenters = {{1, 1, 2}};
+TEST(Flush, DeletesKeyByKeyInSeveralRangesOrDatacenters) {
+  std::vector<Layout> layouts = {real_layout(), real_layout(3, 1)};
+  layouts[0].datacenters = {{1, 1, 2}};
   for (const Layout& layout : layouts) {
     LogStage stage(1, layout);
-    stage.node(1).protocol = kLatestProtocol;
     stage.cluster.kill(stage.node(1));
     stage.cluster.start(stage.node(1));
     stage.run_for(Millis(5'000));
@@ -119,9 +117,7 @@ TEST(Flush, DeletesKeyByKeyBesideAnEarlierReleaseOrInSeveralRangesOrDatacenters)
 }
 
 TEST(Flush, ThatWalksFindsAKeyThatOnlyItsOwnReplicaHasDeletedWithoutTheLog) {
-  Layout layout = real_layout();
-  layout.settings.protocol = kForkCheckProtocol;
-  LogStage stage(1, layout);
+  LogStage stage(1, real_layout(3, 1));
   stage.ask(0, Kind::Set);
   stage.hook = [](Transmission& message) {
     const bool is_repair =

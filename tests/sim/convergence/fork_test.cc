@@ -159,27 +159,23 @@ TEST_P(Histories, ARingOfTwoRacksTakesASnapshotAsBefore) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(Histories, NoNodeWritesFormatFourWhileAMemberRunsAnEarlierRelease) {
-  Layout layout = real_layout();
-  layout.settings.protocol = kListProtocol;
-  LogStage stage(GetParam(), layout);
+TEST_P(Histories, StoresOfFormatThreeBeginToGuardTheirCommits) {
+  LogStage stage(GetParam(), real_layout());
   stage.cluster.ledger().guards_commits = true;
-  const auto has_tail = [](const Machine* machine) {
+  const auto has_format_four = [](const Machine* machine) {
     return machine->saved_state().value_or(NodeState()).v4.has_value();
   };
-  for (MemberIndex seat = 0; seat < 3; ++seat) {
-    EXPECT_TRUE(std::ranges::none_of(stage.cluster.members(), has_tail));
-    stage.cluster.kill(stage.node(seat));
-    stage.node(seat).protocol = kLatestProtocol;
-    stage.cluster.start(stage.node(seat));
-    stage.simulation.await_serving();
-    stage.ask(seat, Kind::Append);
+  stage.simulation.stop_all();
+  for (Machine* const machine : stage.cluster.members()) {
+    machine->server.image.use_earlier_format(true);
   }
+  EXPECT_TRUE(std::ranges::none_of(stage.cluster.members(), has_format_four));
+  stage.simulation.start_all();
+  stage.simulation.await_serving();
   stage.run_for(Millis(1'000));
-  EXPECT_TRUE(std::ranges::all_of(stage.cluster.members(), has_tail));
+  EXPECT_TRUE(std::ranges::all_of(stage.cluster.members(), has_format_four));
   stage.ask(0, Kind::Append);
   stage.run_for(Millis(1'000));
-  // The guard works from then on, without a further election.
   for (MemberIndex seat = 0; seat < 3; ++seat) {
     EXPECT_TRUE(stage.node(seat).server.image.knows_committed(stage.stored(seat).version));
   }

@@ -8,26 +8,6 @@ namespace {
 using base::Millis;
 using Kind = Command::Kind;
 
-std::string crash_before_sync(std::uint64_t seed, Layout layout) {
-  layout.settings.log.stall_timeout = Millis(20'000);
-  LogStage stage(seed, layout);
-  StoreServer& server = stage.node(0).server;
-  server.sync_time = Millis(4'000);
-  server.unsynced_loss_chance = 1;
-  stage.drops = [](const Sent& sent) { return has_entries(sent) && sent.to == 2; };
-  stage.send(1, Kind::Append);
-  stage.run_for(2 * kExchangeTime);
-  stage.only_candidate = 0;
-  stage.isolate(1);
-  stage.cluster.kill(stage.node(0));
-  server.sync_time = {};
-  stage.drops = {};
-  stage.cluster.start(stage.node(0));
-  stage.elect(0);
-  stage.ask(0, Kind::Append);
-  return stage.finish();
-}
-
 }  // namespace
 
 std::string run_rival_candidates(std::uint64_t seed, Safeguard removed) {
@@ -193,13 +173,24 @@ std::string run_write_without_witness(std::uint64_t seed, Safeguard removed) {
 }
 
 std::string run_crash_before_sync(std::uint64_t seed, Safeguard removed) {
-  return crash_before_sync(seed, patient_layout(removed));
-}
-
-std::string run_crash_beside_old_followers(std::uint64_t seed, Safeguard removed) {
   Layout layout = patient_layout(removed);
-  layout.settings.protocol = kListProtocol;
-  return crash_before_sync(seed, layout);
+  layout.settings.log.stall_timeout = Millis(20'000);
+  LogStage stage(seed, layout);
+  StoreServer& server = stage.node(0).server;
+  server.sync_time = Millis(4'000);
+  server.unsynced_loss_chance = 1;
+  stage.drops = [](const Sent& sent) { return has_entries(sent) && sent.to == 2; };
+  stage.send(1, Kind::Append);
+  stage.run_for(2 * kExchangeTime);
+  stage.only_candidate = 0;
+  stage.isolate(1);
+  stage.cluster.kill(stage.node(0));
+  server.sync_time = {};
+  stage.drops = {};
+  stage.cluster.start(stage.node(0));
+  stage.elect(0);
+  stage.ask(0, Kind::Append);
+  return stage.finish();
 }
 
 std::string run_late_repeat_of_a_pop(std::uint64_t seed, Safeguard removed) {

@@ -1,4 +1,4 @@
-// Directed scenarios for a range's log, like those of scenarios.h for protocol 1.
+// Directed scenarios for a range's log, like those of scenarios.h for rings without logs.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +27,6 @@ std::string run_write_without_witness(std::uint64_t seed, Safeguard removed);
 /// A leader crashes during the fsync of an entry that one follower has stored, and is elected
 /// again.
 std::string run_crash_before_sync(std::uint64_t seed, Safeguard removed);
-/// The same happens in a ring without protocol 4.
-std::string run_crash_beside_old_followers(std::uint64_t seed, Safeguard removed);
 /// A pop has missed without an entry, and its repetition reaches the leader after a push.
 std::string run_late_repeat_of_a_pop(std::uint64_t seed, Safeguard removed);
 /// A follower's store has lost a value, as it does when its clock jumps ahead.

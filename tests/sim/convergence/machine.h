@@ -38,7 +38,7 @@ struct Machine {
   StoreServer server{};
   std::optional<StoreImage> snapshot{};
   std::int64_t clock_offset_ms = 0;
-  std::uint32_t protocol = kLatestProtocol;            // The highest that its program offers.
+  bool withholds_logs = false;                         // As in Settings, from its next start on.
   bool is_capable = true;                              // Its configuration has `convergence: on`.
   bool is_listed = true;                               // Discovery reports it.
   std::optional<std::vector<ring::RingNode>> seeds{};  // They replace what discovery reports.

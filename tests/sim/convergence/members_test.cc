@@ -104,14 +104,12 @@ TEST_P(ListOfMembers, AllStoresCanMoveToNewAddressesAtOnce) {
 }
 
 TEST_P(ListOfMembers, AStoreFromBeforeTheIdIsKnownByItsIncarnation) {
-  Layout layout = real_layout();
-  layout.settings.protocol = kLogProtocol;
-  LogStage stage(GetParam(), layout);
-  const StoreImage before = stage.node(2).server.image;
+  LogStage stage(GetParam(), real_layout());
   stage.simulation.stop_all();
   for (Machine* const machine : stage.cluster.members()) {
-    machine->protocol = kLatestProtocol;
+    machine->server.image.use_earlier_format(false);
   }
+  const StoreImage before = stage.node(2).server.image;
   ASSERT_EQ(stage.finish(), "");
   for (const bool restarts_node : {false, true}) {
     if (restarts_node) {
@@ -234,22 +232,11 @@ TEST_P(ListOfMembers, AMalformedHelloOrListChangesNothing) {
   EXPECT_EQ(stage.node(0).saved_state()->members, before.members);
 }
 
-TEST_P(ListOfMembers, AnIdleRingSendsNoMoreThanItsPredecessor) {
-  const auto traffic_of = [](std::uint32_t protocol) {
-    Layout layout = real_layout();
-    layout.settings.protocol = protocol;
-    LogStage stage(GetParam(), layout);
-    std::size_t status_bytes_max = 0;
-    stage.run_for(Seconds(3));
-    stage.hook = [&](const Transmission& message) {
-      EXPECT_LT(message.type, MessageType::Proposal);
-      status_bytes_max = std::max(status_bytes_max,
-                                  message.type == MessageType::Status ? message.payload.size() : 0);
-    };
-    stage.run_for(Seconds(30));
-    return status_bytes_max;
-  };
-  EXPECT_LE(traffic_of(kListProtocol), traffic_of(kLogProtocol));
+TEST_P(ListOfMembers, AnIdleRingSendsNoHelloAndNoProposal) {
+  LogStage stage(GetParam(), real_layout());
+  stage.run_for(Seconds(3));
+  stage.hook = [](const Transmission& message) { EXPECT_LT(message.type, MessageType::Proposal); };
+  stage.run_for(Seconds(30));
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ListOfMembers, ::testing::Values(1U, 2U, 3U));

@@ -39,7 +39,7 @@ std::vector<StoreImage> make_foreign_stores(Run& run, Simulation& simulation, Fo
   layout.datacenters.clear();
   layout.keeps_records = true;
   layout.settings.removed_for_test = Safeguard::None;
-  layout.settings.protocol = foreign.has_id ? kListProtocol : kLogProtocol;
+  layout.settings.withholds_logs_for_test = false;
   Simulation other(other_run, layout, simulation.clients().keys());
   for (const Machine* const member : simulation.cluster().members()) {
     Machine& twin = other.cluster().add_machine(member->address.datacenter, member->node.rack,
@@ -69,6 +69,9 @@ std::vector<StoreImage> make_foreign_stores(Run& run, Simulation& simulation, Fo
       for (Element& element : entry.content.elements) {
         element += kForeignElements;
       }
+    }
+    if (!foreign.has_id) {
+      images.back().use_earlier_format(false);
     }
   }
   return images;

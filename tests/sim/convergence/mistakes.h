@@ -34,7 +34,7 @@ enum class Mistake : std::uint8_t {
 inline constexpr std::size_t kMistakeCount = static_cast<std::size_t>(Mistake::FatalKey) + 1;
 
 struct ForeignRing {
-  bool has_id = true;       // Otherwise an earlier release has run it.
+  bool has_id = true;       // Otherwise its stores have node state format 2.
   bool was_flushed = true;  // Its epoch is later than any in the ring under test.
   bool had_same_hosts = false;
 };

@@ -34,10 +34,10 @@ void shrink_some_limits(Run& run, LogTuning& tuning) {
   tuning.unanswered_max = run.chance(0.05) ? 2 : tuning.unanswered_max;
 }
 
-Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
+Layout random_layout(Run& run, Safeguard removed, RingKind kind) {
   Layout layout;
   Settings& settings = layout.settings;
-  if (protocols == Protocols::WithFailovers) {
+  if (kind == RingKind::WithFailovers) {
     layout.datacenters = {{1, 1, 1}, {1, 1, 1}};
     settings.options.ordering_datacenter = "dc0";
   } else if (run.chance(0.15)) {
@@ -65,10 +65,8 @@ Layout random_layout(Run& run, Safeguard removed, Protocols protocols) {
   settings.options.has_hints = run.chance(0.5);
   settings.options.repairs_reads = run.chance(0.5);
   settings.segment_bits = run.chance(0.01) ? 8 : 4;
-  settings.protocol = protocols == Protocols::OnlyFirst || run.chance(0.2) ? 1 : kLatestProtocol;
-  if (settings.protocol == kLatestProtocol && run.chance(0.1)) {
-    settings.protocol = kLogProtocol;
-  }
+  settings.withholds_logs_for_test =
+      kind == RingKind::WithoutLogs || run.chance(0.2) || run.chance(0.1);
   shrink_some_limits(run, settings.log);
   settings.removed_for_test = removed;
   return layout;
@@ -85,17 +83,17 @@ class RandomRun {
     cluster_.ledger().guards_commits = true;
   }
 
-  void play(Protocols protocols) {
+  void play(RingKind kind) {
     if (run_.chance(0.25)) {
       add_existing_data();
     }
-    if (protocols == Protocols::WithFailovers) {
+    if (kind == RingKind::WithFailovers) {
       cluster_.ordering_datacenter.reset();
     }
     start_nodes();
-    if (protocols != Protocols::OnlyFirst && cluster_.layout().settings.protocol < kListProtocol &&
+    if (kind != RingKind::WithoutLogs && cluster_.layout().settings.withholds_logs_for_test &&
         run_.chance(0.5)) {
-      stage_upgrade();
+      stage_switch();
     }
     for (auto periods = run_.chance(0.1) ? 2 : 1; periods > 0 && !run_.has_failed(); --periods) {
       choose_mixture();
@@ -466,40 +464,39 @@ class RandomRun {
     }
   }
 
-  /// Restarts one node after the other with the present program, amid requests and faults.
-  void stage_upgrade() {
+  /// Lets one node after the other allow logs, so that the ring switches amid requests and faults.
+  void stage_switch() {
     choose_mixture();
-    upgrade_next();
+    allow_logs_on_next();
     disturb(Millis(800), 12);
     // No node may lose its records while all clocks are slow, which only the operator can end.
     run_.world().after(Millis(5'000), [this] {
       for (Machine* const machine : cluster_.members()) {
-        machine->clock_offset_ms = is_upgraded_ ? machine->clock_offset_ms : 0;
+        machine->clock_offset_ms = has_allowed_logs_ ? machine->clock_offset_ms : 0;
       }
     });
-    simulation_.await("the upgrade", [this] { return is_upgraded_; });
+    simulation_.await("the last restart", [this] { return has_allowed_logs_; });
     simulation_.settle();
-    run_.count("rings upgraded");
+    run_.count("rings switched to logs under load");
   }
 
-  void upgrade_next() {
+  void allow_logs_on_next() {
     const std::vector<Machine*> members = cluster_.members();
-    const auto old = std::ranges::find_if(
-        members, [](const Machine* one) { return one->protocol < kListProtocol; });
-    is_upgraded_ = old == members.end();
-    if (is_upgraded_) {
+    const auto next = std::ranges::find_if(members, &Machine::withholds_logs);
+    has_allowed_logs_ = next == members.end();
+    if (has_allowed_logs_) {
       return;
     }
-    if (cluster_.layout().keeps_records || cluster_.may_lose_data(**old)) {
-      cluster_.kill(**old);
-      (*old)->protocol = kListProtocol;
+    if (cluster_.layout().keeps_records || cluster_.may_lose_data(**next)) {
+      cluster_.kill(**next);
+      (*next)->withholds_logs = false;
       run_.world().after(run_.up_to(Millis(50)),
-                         [this, machine = *old] { cluster_.start(*machine); });
-    } else if (cluster_.rack_count((*old)->address.datacenter) == 1) {
-      is_upgraded_ = true;  // It cannot restart without a loss, so the ring stays mixed.
+                         [this, machine = *next] { cluster_.start(*machine); });
+    } else if (cluster_.rack_count((*next)->address.datacenter) == 1) {
+      has_allowed_logs_ = true;  // It cannot restart without a loss, so the ring gets no logs.
       return;
     }
-    run_.world().after(Millis(50) + run_.up_to(Millis(250)), [this] { upgrade_next(); });
+    run_.world().after(Millis(50) + run_.up_to(Millis(250)), [this] { allow_logs_on_next(); });
   }
 
   void stage_compound_requests() {
@@ -667,16 +664,16 @@ class RandomRun {
   std::vector<Fault> faults_;
   std::size_t racks_min_ = 0;  // No node leaves while a datacenter has only so many racks.
   double trap_chance_ = 0;
-  bool is_upgraded_ = false;
+  bool has_allowed_logs_ = false;
   base::SteadyTime end_;
 };
 
 }  // namespace
 
 std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard removed,
-                       Protocols protocols) {
+                       RingKind kind) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, removed, protocols);
+  Layout layout = random_layout(run, removed, kind);
   layout.are_stores_nearly_full = seed % kSeedsPerNearlyFullRing == 0;
   if (seed % kSeedsPerSlowCopy == 1) {
     layout.piece_time = kSlowPieceTime;
@@ -684,14 +681,14 @@ std::string run_random(std::uint64_t seed, Statistics& statistics, Safeguard rem
     layout.settings.log.kept_bytes_max = kKeptBytes;
   }
   const std::vector<std::string> keys = random_keys(run);
-  RandomRun(run, std::move(layout), keys).play(protocols);
+  RandomRun(run, std::move(layout), keys).play(kind);
   return run.violation();
 }
 
 std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, removed, Protocols::Any);
-  layout.settings.protocol = kLatestProtocol;
+  Layout layout = random_layout(run, removed, RingKind::Any);
+  layout.settings.withholds_logs_for_test = false;
   if (layout.datacenters == std::vector<std::vector<std::size_t>>{{1}}) {
     layout.datacenters = {{1, 1, 1}};  // A ring of one has no members to mistake.
   }
@@ -703,8 +700,8 @@ std::string run_random_mistake(std::uint64_t seed, Statistics& statistics, Safeg
 
 std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, removed, Protocols::Any);
-  layout.settings.protocol = kLatestProtocol;
+  Layout layout = random_layout(run, removed, RingKind::Any);
+  layout.settings.withholds_logs_for_test = false;
   layout.keeps_records = true;
   std::vector<std::size_t>& racks = layout.datacenters.front();
   racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
@@ -720,8 +717,8 @@ std::string run_random_fork(std::uint64_t seed, Statistics& statistics, Safeguar
 
 std::string run_random_doubt(std::uint64_t seed, Statistics& statistics) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
-  layout.settings.protocol = kLatestProtocol;
+  Layout layout = random_layout(run, Safeguard::None, RingKind::Any);
+  layout.settings.withholds_logs_for_test = false;
   layout.keeps_records = true;
   for (std::vector<std::size_t>& racks : layout.datacenters) {
     racks.resize(std::max<std::size_t>(racks.size(), 3), 1);
@@ -733,8 +730,8 @@ std::string run_random_doubt(std::uint64_t seed, Statistics& statistics) {
 
 std::string run_random_routine(std::uint64_t seed, Statistics& statistics) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
-  layout.settings.protocol = kLatestProtocol;
+  Layout layout = random_layout(run, Safeguard::None, RingKind::Any);
+  layout.settings.withholds_logs_for_test = false;
   layout.keeps_records = true;
   const std::vector<std::string> keys = random_keys(run);
   RandomRun(run, std::move(layout), keys).play_routine();
@@ -743,12 +740,12 @@ std::string run_random_routine(std::uint64_t seed, Statistics& statistics) {
 
 std::string run_random_flushes(std::uint64_t seed, Statistics& statistics, Safeguard removed) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, removed, Protocols::Any);
+  Layout layout = random_layout(run, removed, RingKind::Any);
   const std::size_t kind = run.below(10);
   const auto racks = run.one_of<std::size_t>({2, 3, 3, 3, 3, 3, 4, 5});
   layout.datacenters = {std::vector<std::size_t>(kind < 2 ? 3 : racks, 1)};
   layout.settings.options.ordering_datacenter = {};
-  layout.settings.protocol = kLatestProtocol;
+  layout.settings.withholds_logs_for_test = false;
   layout.keeps_records = layout.keeps_records || kind < 4;
   layout.has_databases = true;
   std::vector<std::string> keys = random_keys(run);
@@ -761,7 +758,7 @@ std::string run_random_flushes(std::uint64_t seed, Statistics& statistics, Safeg
   } else if (kind < 4) {
     random.play_routine();
   } else {
-    random.play(Protocols::Any);
+    random.play(RingKind::Any);
   }
   return run.violation();
 }
@@ -795,7 +792,7 @@ std::string run_random_sites(std::uint64_t seed, Statistics& statistics) {
 
 std::string run_random_sparse(std::uint64_t seed, Statistics& statistics) {
   Run run(seed, statistics);
-  Layout layout = random_layout(run, Safeguard::None, Protocols::Any);
+  Layout layout = random_layout(run, Safeguard::None, RingKind::Any);
   for (std::vector<std::size_t>& racks : layout.datacenters) {
     std::ranges::fill(racks, 3);
   }
@@ -803,7 +800,7 @@ std::string run_random_sparse(std::uint64_t seed, Statistics& statistics) {
   layout.has_even_tokens = run.chance(0.8);
   layout.settings.distant_statuses = 1;
   const std::vector<std::string> keys = random_keys(run);
-  RandomRun(run, std::move(layout), keys).play(Protocols::Any);
+  RandomRun(run, std::move(layout), keys).play(RingKind::Any);
   return run.violation();
 }
 

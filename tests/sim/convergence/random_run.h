@@ -12,15 +12,15 @@
 
 namespace kvferry::convergence::sim {
 
-enum class Protocols : std::uint8_t {
-  Any,  // Most rings use logs, some are upgraded to them, and some stay with protocol 1.
-  OnlyFirst,
+enum class RingKind : std::uint8_t {
+  Any,  // Most rings use logs, some switch to them under load, and some stay without.
+  WithoutLogs,
   WithFailovers,  // As Any, in two datacenters that take turns in ordering.
 };
 
 /// Returns the first violation of an invariant, or an empty string.
 std::string run_random(std::uint64_t seed, Statistics& statistics,
-                       Safeguard removed = Safeguard::None, Protocols protocols = Protocols::Any);
+                       Safeguard removed = Safeguard::None, RingKind kind = RingKind::Any);
 /// The same for a ring with an id, whose operator makes one mistake (mistakes.h).
 std::string run_random_mistake(std::uint64_t seed, Statistics& statistics,
                                Safeguard removed = Safeguard::None);

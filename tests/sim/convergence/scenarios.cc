@@ -99,7 +99,7 @@ std::string run_source_loses_data(std::uint64_t seed, Safeguard removed) {
 
 std::string run_paused_leader(std::uint64_t seed, Safeguard removed) {
   constexpr Millis kPause{1'500};
-  Settings settings = settings_of(1);
+  Settings settings = settings_without_logs();
   settings.local_timeout = Millis(1'000);
   settings.remote_timeout = Millis(4'000);
   settings.purge_delay = Millis(5'000);
@@ -121,7 +121,7 @@ std::string run_paused_leader(std::uint64_t seed, Safeguard removed) {
 }
 
 std::string run_read_across_purge(std::uint64_t seed, Safeguard removed) {
-  Settings settings = settings_of(1);
+  Settings settings = settings_without_logs();
   settings.local_timeout = settings.remote_timeout = Millis(4'000);
   settings.purge_delay = Millis(5'000);
   Stage stage(seed, removed, settings);

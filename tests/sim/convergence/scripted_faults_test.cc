@@ -24,9 +24,11 @@ using Kind = Command::Kind;
 class ConvergenceScript : public ::testing::TestWithParam<std::uint64_t> {};
 
 /// Odd seeds use logs.
-class EitherProtocol : public ConvergenceScript {
+class WithOrWithoutLogs : public ConvergenceScript {
  protected:
-  static Settings settings() { return settings_of(GetParam() % 2 == 0 ? 1 : kLatestProtocol); }
+  static Settings settings() {
+    return GetParam() % 2 == 0 ? settings_without_logs() : fast_settings();
+  }
 };
 
 bool announces_departure(const Transmission& message) {
@@ -47,7 +49,7 @@ bool announces_departure(const Transmission& message) {
              0;
 }
 
-TEST_P(EitherProtocol, ANodeHasLeftOnlyWhenTheOthersKnow) {
+TEST_P(WithOrWithoutLogs, ANodeHasLeftOnlyWhenTheOthersKnow) {
   Stage stage(GetParam(), Safeguard::None, settings());
   stage.hook = [](Transmission& message) {
     message.breaks_connection = announces_departure(message);
@@ -86,7 +88,7 @@ TEST(ScriptedHandover, DeliversAWriteThatOnlyTheLeavingNodeHas) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, TombstonesArePurgedAfterAllClocksWereAhead) {
+TEST_P(WithOrWithoutLogs, TombstonesArePurgedAfterAllClocksWereAhead) {
   Stage stage(GetParam(), Safeguard::None, settings());
   for (const std::int64_t offset_ms : {3'600'000, 0}) {
     for (Machine* const machine : stage.simulation.cluster().members()) {
@@ -105,7 +107,7 @@ bool commits_purge(std::string_view request, Purge& purge) {
   return decoder.get(envelope) && decoder.get(purge) && purge.is_commit;
 }
 
-TEST_P(EitherProtocol, APurgeSendsSmallCommitsAndWaitsForEach) {
+TEST_P(WithOrWithoutLogs, APurgeSendsSmallCommitsAndWaitsForEach) {
   Stage stage(GetParam(), Safeguard::None, settings());
   std::map<std::pair<std::size_t, std::size_t>, int> in_flight;
   int commits = 0;
@@ -135,7 +137,7 @@ TEST_P(EitherProtocol, APurgeSendsSmallCommitsAndWaitsForEach) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
+TEST_P(WithOrWithoutLogs, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
   Stage stage(GetParam(), Safeguard::None, settings());
   Machine& stale = *stage.third;
   stage.hook = [&](Transmission& message) {
@@ -155,7 +157,7 @@ TEST_P(EitherProtocol, HalfOfTheRemainingRacksDoNotLoseAWriteAfterARemoval) {
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) {
+TEST_P(WithOrWithoutLogs, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) {
   Stage stage(GetParam(), Safeguard::None, settings());
   const StoreImage old = stage.second->server.image;
   stage.complete(*stage.leader, Kind::Delete);
@@ -167,7 +169,7 @@ TEST_P(EitherProtocol, AnOldSnapshotRevivesNothingWhenAllStoresRestartTogether) 
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, ABackupThatIsRestoredOnAllStoresIsKept) {
+TEST_P(WithOrWithoutLogs, ABackupThatIsRestoredOnAllStoresIsKept) {
   Stage stage(GetParam(), Safeguard::None, settings());
   const std::vector<Machine*> members = stage.simulation.cluster().members();
   const Entry saved = stage.leader->server.find(stage.key, stage.run.unix_ms());
@@ -192,7 +194,7 @@ bool starts_epoch(const Transmission& message) {
          !flush.epoch.is_zero();
 }
 
-TEST_P(EitherProtocol, AFlushOfCachesThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
+TEST_P(WithOrWithoutLogs, AFlushOfCachesThatReachesOnlyARecoveringNodeDoesNotBlockIt) {
   Stage stage(GetParam(), Safeguard::None, settings(), true);
   stage.hook = [](Transmission& message) {
     message.breaks_connection = starts_epoch(message);
@@ -205,7 +207,7 @@ TEST_P(EitherProtocol, AFlushOfCachesThatReachesOnlyARecoveringNodeDoesNotBlockI
   EXPECT_EQ(stage.finish(), "");
 }
 
-TEST_P(EitherProtocol, AFlushOfCachesRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
+TEST_P(WithOrWithoutLogs, AFlushOfCachesRemovesTheWritesOfAnEpochThatItsCoordinatorHasNotSeen) {
   Stage stage(GetParam(), Safeguard::None, settings(), true);
   stage.hook = [&](Transmission& message) {
     message.delay += Millis(message.to == stage.third->address.machine ? 60 : 0);
@@ -314,7 +316,7 @@ TEST_P(ConvergenceScript, AReadOfSeveralKeysFindsOneWithoutAVersionOnAnyVoter) {
   const std::vector<std::string> keys = {"{0}new", "{0}old"};
   Statistics statistics;
   sim::Run run(GetParam(), statistics);
-  Simulation simulation(run, {.datacenters = {{1, 1}}, .settings = settings_of(1)}, keys);
+  Simulation simulation(run, {.datacenters = {{1, 1}}, .settings = settings_without_logs()}, keys);
   simulation.start_all();
   simulation.await_serving();
   // Each replica has one of the keys, as it may before adoption has ended.
@@ -435,7 +437,7 @@ TEST_P(ConvergenceScript, AnOverwriteWithoutAQuorumCountsAsAWrite) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ConvergenceScript, ::testing::Values(1U, 2U, 3U));
-INSTANTIATE_TEST_SUITE_P(Seeds, EitherProtocol, ::testing::Values(1U, 2U, 3U, 4U));
+INSTANTIATE_TEST_SUITE_P(Seeds, WithOrWithoutLogs, ::testing::Values(1U, 2U, 3U, 4U));
 
 }  // namespace
 }  // namespace kvferry::convergence::sim::scripted_faults_test

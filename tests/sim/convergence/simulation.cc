@@ -147,7 +147,7 @@ bool Simulation::await_serving() {
     const Report report = machine->engine()->report();
     return report.condition == Condition::Serving &&
            report.ranges.empty() != cluster_.expects_logs() &&
-           (report.generation != 0 || !cluster_.expects_list()) &&
+           (report.generation != 0 || cluster_.members().size() == 1) &&
            std::ranges::all_of(report.ranges, is_in_service) &&
            std::ranges::all_of(report.members, [](const MemberReport& member) {
              return member.condition == Condition::Serving || member.condition == Condition::Left;

@@ -14,9 +14,9 @@ Layout stage_layout(Settings settings, Safeguard removed, bool are_caches) {
 
 }  // namespace
 
-Settings settings_of(std::uint32_t protocol) {
+Settings settings_without_logs() {
   Settings settings = fast_settings();
-  settings.protocol = protocol;
+  settings.withholds_logs_for_test = true;
   return settings;
 }
 

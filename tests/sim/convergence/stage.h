@@ -14,12 +14,12 @@ inline bool is_request(const Transmission& message, MessageType type) {
   return message.type == type && !message.is_reply;
 }
 
-Settings settings_of(std::uint32_t protocol);
+Settings settings_without_logs();
 
 struct Stage {
   /// Returns just after an exchange of statuses. The key has a value, and no ballot is held.
   explicit Stage(std::uint64_t seed, Safeguard removed = Safeguard::None,
-                 const Settings& settings = settings_of(1), bool are_caches = false);
+                 const Settings& settings = settings_without_logs(), bool are_caches = false);
 
   /// Sends a request, and returns as soon as it is answered.
   void complete(Machine& machine, Command::Kind kind, Expiry expiry = Command::kKeepExpiry,

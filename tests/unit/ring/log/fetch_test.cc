@@ -123,13 +123,12 @@ TEST(LogFetch, AnIdleLeaderOffersItsRangeIfCommitsWaitForAFetchThatIsNotKnownToB
 }
 
 /// Returns the standing of node 3 after its store has found a fetched key to be ahead.
-DataState state_after_ahead(bool is_foremost, NodeId old_peer) {
+DataState state_after_ahead(bool is_foremost) {
   Rig rig;
   for (const NodeId id : {1U, 2U, 3U}) {
     rig.replica(id).guard_commits();
   }
   rig.campaign(1);
-  rig.node(3).old_peer = old_peer;
   rig.node(2).is_stalled = is_foremost;
   rig.node(3).is_stalled = true;
   rig.submit(1, 1, "a");
@@ -144,9 +143,8 @@ DataState state_after_ahead(bool is_foremost, NodeId old_peer) {
 }
 
 TEST(LogFetch, OnlyAFollowerThatAnotherHasPassedMayBeginToCopy) {
-  EXPECT_EQ(state_after_ahead(true, 0), DataState::Current);
-  EXPECT_EQ(state_after_ahead(false, 0), DataState::Copying);
-  EXPECT_EQ(state_after_ahead(true, 1), DataState::Copying);  // That leader would not pause.
+  EXPECT_EQ(state_after_ahead(true), DataState::Current);
+  EXPECT_EQ(state_after_ahead(false), DataState::Copying);
 }
 
 /// With the parameter true, the leader has not committed any entry of its term.

@@ -90,7 +90,6 @@ class FakeNode final : private Outbox, private Storage {
   bool can_refetch = true;      // The result of limit_copy().
   Sequence undone_entries = 0;  // The number of entries that limit_copy() was last given.
   bool reports_syncs = false;   // The store reports a leader's entries before it finishes the work.
-  NodeId old_peer = 0;          // It lacks protocol 4.
   std::optional<Sequence> read_sees;  // The last entry on which each read depends.
   StoreOperation::Outcome next_outcome =
       StoreOperation::Outcome::Done;  // Of the next work that has entries.
@@ -102,8 +101,8 @@ class FakeNode final : private Outbox, private Storage {
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
   const Timeouts& timeouts() const override { return busy; }
-  bool path_speaks(NodeId to, std::uint32_t /*protocol*/) const override { return to != old_peer; }
-  bool pauses_for_fetches(NodeId leader) const override { return leader != old_peer; }
+  bool path_speaks(NodeId /*to*/, std::uint32_t /*protocol*/) const override { return true; }
+  bool pauses_for_fetches(NodeId /*leader*/) const override { return true; }
   bool is_in_own_datacenter(NodeId /*node*/) const override { return true; }
   void send_through(NodeId relay, std::span<const NodeId> receivers,
                     const Message& message) override {

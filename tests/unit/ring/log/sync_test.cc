@@ -84,18 +84,6 @@ TEST_F(SlowFsync, AFollowerCallsAnEntryCommittedOnlyAfterTheLeadersFsync) {
   EXPECT_EQ(committed_on(2), 2U);
 }
 
-TEST_F(SlowFsync, AFollowerWithoutProtocol4GetsOnlyStoredEntries) {
-  rig_.node(1).old_peer = 2;
-  submit_from_follower();
-  rig_.run(200);
-  EXPECT_EQ(rig_.node(2).stored.position.sequence, 1U);
-  end_fsync();
-  EXPECT_EQ(rig_.last_sent<Answer>(2, 2).replies, "SET");
-  for (const Append& append : rig_.sent<Append>(1, 2)) {
-    EXPECT_FALSE(append.synced.has_value());
-  }
-}
-
 TEST_F(SlowFsync, AFollowerThatNoReplyNeedsGetsTheEntryWithTheNextHeartbeat) {
   rig_.submit(1, 1, "SET", {.is_bulk = true, .home = 2});
   EXPECT_EQ(rig_.node(3).stored.position.sequence, 1U);

@@ -47,6 +47,7 @@ bool ProtocolSwitch::can_switch() const {
   const bool has_all_keys =
       node_.state.is_whole() && node_.records.is_valid() && unrepairable_.count() == 0;
   return are_keys_versioned && has_all_keys && !node_.state.is_full() &&
+         !node_.settings.withholds_logs_for_test &&
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 
@@ -173,7 +174,7 @@ DatabaseLimits ProtocolSwitch::common_databases() const {
 }
 
 bool ProtocolSwitch::is_offered_by_all() const {
-  return node_.settings.protocol >= kLogProtocol &&
+  return !node_.settings.withholds_logs_for_test &&
          std::ranges::all_of(node_.roster.others(), [this](NodeId id) {
            return node_.peers.is_up(id) && node_.peers.find(id)->offers_logs;
          });
