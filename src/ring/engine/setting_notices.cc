@@ -21,7 +21,16 @@ Notice member_notice(const NodeContext& node, Notice::Kind kind, NodeId id, std:
   return {kind, member.name, member.address, fmt::format("{} {}", node.name(id), text)};
 }
 
+/// Returns Compatible unless the peer's last status shows that this node cannot work with it.
+Compatibility compatibility_of(const NodeContext& node, NodeId id) {
+  const Peer* const peer = node.peers.find(id);
+  return peer != nullptr && peer->status ? peer->compatibility : Compatibility::Compatible;
+}
+
 Notice mismatch_notice(const NodeContext& node, NodeId id) {
+  if (compatibility_of(node, id) == Compatibility::Outdated) {
+    return member_notice(node, Notice::Kind::Stranger, id, members::kOutdatedText);
+  }
   const Profile& own = *node.members.profile_of(node.self());
   std::string settings = members::name_differences(own, node.members.profile_of(id));
   if (settings.empty()) {
@@ -172,8 +181,7 @@ void add_shared_store_notices(const NodeContext& node, const Profiles& profiles,
 }  // namespace
 
 bool has_other_settings(const NodeContext& node, NodeId id) {
-  const Peer* const peer = node.peers.find(id);
-  return peer != nullptr && peer->status && peer->compatibility == Compatibility::OtherRules;
+  return compatibility_of(node, id) == Compatibility::OtherRules;
 }
 
 bool has_outvoted_settings(const NodeContext& node) {
@@ -184,7 +192,7 @@ bool has_outvoted_settings(const NodeContext& node) {
 
 Obstacle settings_obstacle(const NodeContext& node) {
   for (const NodeId id : node.roster.others()) {
-    if (has_other_settings(node, id)) {
+    if (compatibility_of(node, id) != Compatibility::Compatible) {
       return Obstacle::of(mismatch_notice(node, id));
     }
   }
@@ -198,7 +206,7 @@ void add_setting_notices(const NodeContext& node, std::vector<Notice>& notices) 
     if (member.entry.member_state == MemberState::Left) {
       continue;
     }
-    if (has_other_settings(node, id)) {
+    if (compatibility_of(node, id) != Compatibility::Compatible) {
       notices.push_back(mismatch_notice(node, id));
     } else if (profile != nullptr) {
       profiles.emplace_back(id, profile);

@@ -6,6 +6,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "ring/members/changes.h"
@@ -13,6 +14,9 @@
 #include "ring/model/report.h"
 
 namespace kvferry::convergence::members {
+
+/// Describes a peer that refuses a Hello, or whose status does not offer peer protocol 7.
+inline constexpr std::string_view kOutdatedText = "runs a release before 0.8.0; upgrade it";
 
 class Notices {
  public:

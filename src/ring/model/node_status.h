@@ -94,6 +94,8 @@ struct NodeStatus {
   /// How busy and how full the sender is. This is sent only together with `transfer_status`.
   std::optional<LoadStatus> load{};
 
+  /// Whether the sender does not offer peer protocol 7, and so cannot share a ring with this node.
+  bool is_outdated() const noexcept { return store_format == 0; }
   Doubt doubt() const noexcept { return v4 ? v4->doubt : Doubt{}; }
   /// Whether the sender has begun to switch to replicated logs, after which it refuses to work with
   /// nodes that speak only peer protocol 1.

@@ -232,6 +232,42 @@ TEST_P(ListOfMembers, AMalformedHelloOrListChangesNothing) {
   EXPECT_EQ(stage.node(0).saved_state()->members, before.members);
 }
 
+/// Returns the payload of a Status as a release without peer protocol 7 would have sent it.
+std::string without_protocol_7(std::string_view payload) {
+  Decoder decoder(payload);
+  Envelope envelope;
+  Status wire;
+  if (!decoder.get(envelope) || !decode(decoder.rest(), wire)) {
+    return std::string(payload);
+  }
+  NodeStatus status = from_wire(std::move(wire));
+  status.store_format = 0;
+  return encode(envelope) + encode(to_wire(std::move(status)));
+}
+
+TEST_P(ListOfMembers, AnOutdatedMemberCountsAsDownUntilItIsUpgraded) {
+  LogStage stage(GetParam(), real_layout());
+  const std::size_t outdated = stage.node(2).address.machine;
+  stage.cluster.kill(stage.node(2));
+  stage.run_for(Seconds(1));
+  stage.hook = [outdated](Transmission& message) {
+    if (message.from == outdated && message.type == MessageType::Status) {
+      message.payload = without_protocol_7(message.payload);
+    }
+  };
+  stage.cluster.start(stage.node(2));
+  stage.run_for(Seconds(3));
+  stage.ask(0, Command::Kind::Set);
+  stage.run_for(Seconds(3));
+  EXPECT_FALSE(stage.stored(2).is_present());
+  const Report report = stage.report(0);
+  EXPECT_THAT(report.blocked_by, ::testing::HasSubstr("a release before 0.8.0; upgrade it"));
+  EXPECT_EQ(std::ranges::count(report.members, Condition::Down, &MemberReport::condition), 1);
+  EXPECT_FALSE(report.is_contacting);
+  EXPECT_EQ(stage.finish(), "");
+  EXPECT_TRUE(stage.stored(2).is_present());
+}
+
 TEST_P(ListOfMembers, AnIdleRingSendsNoHelloAndNoProposal) {
   LogStage stage(GetParam(), real_layout());
   stage.run_for(Seconds(3));

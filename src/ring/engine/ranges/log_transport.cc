@@ -124,7 +124,7 @@ LogTransport::LogTransport(NodeContext& node, const StatusExchange& status_excha
 
 bool LogTransport::is_prompt(NodeId id) const {
   const Peer* const peer = node_.peers.find(id);
-  if (peer == nullptr || !peer->is_greeted || !peer->offers_logs) {
+  if (peer == nullptr || !peer->is_greeted || peer->compatibility == Compatibility::Outdated) {
     return false;
   }
   const base::Millis time_limit =

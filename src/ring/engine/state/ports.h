@@ -71,8 +71,7 @@ class StatusSender {
 enum class Compatibility : std::uint8_t {
   Compatible,
   OtherRules,  // The peer differs in a setting that must be equal on all nodes.
-  /// The ring has switched to logs (protocol 2), which the peer's release does not have.
-  LacksLogs,
+  Outdated,    // The peer's release is too old (NodeStatus::is_outdated()).
 };
 
 /// Receives the events of StatusExchange, and adds to the statuses that it sends.

@@ -27,9 +27,8 @@ bool is_well_formed(const Status& status) {
 
 void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compatibility) {
   node.log(base::LogLevel::Error,
-           compatibility == Compatibility::LacksLogs
-               ? "this node counts as down: the ring has switched to protocol 2, which its release "
-                 "lacks; upgrade it"
+           compatibility == Compatibility::Outdated
+               ? "this node counts as down, because it runs a release before 0.8.0; upgrade it"
                : "this node takes no part, because its ring settings differ; `kvferry ring status` "
                  "names the setting",
            {{"node", node.name(sender)}});
@@ -318,6 +317,7 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
   // old one.
   const bool needs_ordering = status.log_phase && status.rules_hash != node_.rules_hash &&
                               node_.settings.protocol >= kLogProtocol;
+  const bool is_outdated = status.is_outdated();
   // Process the status only if its sender is a member. A node that is not a member just needs the
   // reply, so that it can forward its clients' requests to the members.
   if (member != nullptr && sender != node_.self() &&
@@ -328,7 +328,7 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
       on_peer_changed();
     }
   }
-  return compose(sender, needs_ordering);
+  return is_outdated ? std::nullopt : std::optional(compose(sender, needs_ordering));
 }
 
 Status StatusExchange::compose(NodeId receiver, bool adds_log) {
@@ -387,7 +387,7 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
 void StatusExchange::note_incompatible(NodeId sender, NodeStatus status,
                                        Compatibility compatibility) {
   Peer& peer = node_.peers.at(sender);
-  if (peer.offers_logs && !status.log) {
+  if (compatibility == Compatibility::OtherRules && !status.log) {
     // Do not log yet that the peer's settings differ from this node's. The peer's next status will
     // include the state of its replicated logs, which shows whether the settings differ only
     // because a failover has changed the `ordering_datacenter`.
@@ -416,7 +416,8 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   peer.offers_v4 = status.offers_v4;
   peer.protocol = offered_protocol(status);
   peer.store_format = status.store_format;
-  const Compatibility compatibility = observer_.absorb_status(sender, status);
+  const Compatibility compatibility =
+      status.is_outdated() ? Compatibility::Outdated : observer_.absorb_status(sender, status);
   if (compatibility != Compatibility::Compatible) {
     note_incompatible(sender, std::move(status), compatibility);
     return;

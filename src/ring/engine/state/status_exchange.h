@@ -40,8 +40,8 @@ class StatusExchange final : public StatusSender {
   /// Forgets the peer's last status, and requests a new one if the connection to the peer is open.
   void start_over(NodeId id);
   /// Processes a peer's status, and returns this node's status as the reply. Returns nothing if the
-  /// status is malformed or this node does not admit its sender to the ring. A sender that gets no
-  /// reply sends this node no other kind of request.
+  /// status is malformed, if its sender is outdated, or if this node does not admit the sender to
+  /// the ring. A sender that gets no reply sends this node no other kind of request.
   std::optional<Status> on_status(NodeId sender, Status request);
 
   void exchange(NodeId id) override;

@@ -75,13 +75,6 @@ Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
                                                     : Compatibility::OtherRules;
   }
   node_.peers.at(sender).offers_logs = status.log_phase.has_value();
-  if (!status.log_phase && is_binding()) {
-    return has_same_rules ? Compatibility::LacksLogs : Compatibility::OtherRules;
-  }
-  if (!status.log_phase) {
-    enter(LogPhase::Off);
-    return has_same_rules ? Compatibility::Compatible : Compatibility::OtherRules;
-  }
   // The peer omits its LogStatus until it knows that this node supports logs, so send it a status.
   // A peer keeps nothing of a non-member's status, so such a node would ask again forever.
   const std::optional<NodeStatus>& last = node_.peers.at(sender).status;

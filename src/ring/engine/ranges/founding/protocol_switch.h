@@ -34,8 +34,7 @@ class ProtocolSwitch {
   /// left for other code to fill in.
   void extend(NodeId receiver, NodeStatus& status) const;
   /// Processes a peer's status, and returns whether this node can work with that peer. If the peer
-  /// has switched to logs, this node switches too. After the switch, a peer that does not support
-  /// logs counts as down.
+  /// has switched to logs, this node switches too.
   Compatibility absorb(NodeId sender, const NodeStatus& status);
   /// Advances the ring's switch from per-key Paxos to a log per range, if its conditions are met.
   /// The Node calls this whenever it wakes.
