@@ -394,28 +394,6 @@ Progress with_early_stage(const Progress& job, Progress early) {
   return early.is_running ? early : job;
 }
 
-/// Returns whether all members run a release that speaks version 4 of the peer protocol. A member
-/// that has sent no status is assumed to do so if this node already saves its state in format 4,
-/// because a node switches to that format only once all members speak protocol 4.
-Routing::Releases releases_of(const NodeContext& node) {
-  bool are_all_known = true;
-  for (const NodeId id : node.roster.others()) {
-    const Peer* const peer = node.peers.find(id);
-    const bool is_known = peer != nullptr && peer->status.has_value();
-    if (is_known && !peer->offers_v4) {
-      return Routing::Releases::SomeEarlier;
-    }
-    are_all_known = are_all_known && is_known;
-  }
-  // If the stores are caches, the nodes can restart empty while one member is down, and then none
-  // of them remembers which software release that member runs. Assume a current release, or the
-  // ring would refuse Lua scripts for as long as the member stays away.
-  const bool has_started_cold = node.state.opening().is_volatile && !node.members.list().exists() &&
-                                !node.state.epoch().is_zero();
-  return are_all_known || node.state.get().v4 || has_started_cold ? Routing::Releases::Current
-                                                                  : Routing::Releases::Unknown;
-}
-
 }  // namespace
 
 Routing routing_of(const Node& node) {
@@ -433,10 +411,7 @@ Routing routing_of(const Node& node) {
       .is_store_ready = node.context.state.is_ready() && !node.context.members.is_excluded(),
       .is_up_to_date = node.context.state.is_whole() && !node.context.members.is_excluded() &&
                        node.directory.is_on() && node.logs.are_prompt(),
-      .has_member_list = node.context.members.list().exists(),
-      .needs_short_keys = !node.context.peers.all_speak(kFlushProtocol),
       .is_outvoted = has_outvoted_settings(node.context),
-      .releases = releases_of(node.context),
       .owned = node.context.layout().owned(),
       .has_several_ranges = node.context.layout().ranges().size() > 1,
       .histories_given_up = node.context.members.histories_given_up(),

@@ -31,10 +31,6 @@ struct ReplicaStoreStats {
   std::uint64_t evictions = 0;
   /// The size limit of one item, or 0 if the store has no limit that matters in practice.
   std::uint64_t item_bytes_max = 0;
-  /// The item size limit that release 0.3.0 or an earlier release would derive from this node's
-  /// configuration. A peer with such a release does not report its limit, so the node assumes this
-  /// value for that peer.
-  std::uint64_t earlier_item_bytes_max = 0;
   /// The memory that is left for the versions of further keys. It is set only if the node keeps the
   /// versions in its own memory, and has a limit for them.
   std::optional<std::uint64_t> table_room_bytes{};

@@ -26,6 +26,10 @@
 namespace kvferry::convergence {
 namespace {
 
+/// Without versions, each replica would run a script on its own, and their results could differ.
+constexpr std::string_view kScriptBeforeVersionsError =
+    "ERR kvferry: this ring runs scripts only once it versions its keys; see kvferry ring status";
+
 /// The buffer for rewritten commands (command_) is freed after use if it has grown beyond this
 /// size.
 constexpr std::size_t kCommandBytesKept = std::size_t{64} << 10;
@@ -231,7 +235,9 @@ void EnginePath::send(call::Call& call, const redis::Request& request,
       may_diverge ? ring::divergence_refusal(request)
                   : refusal_of(request, is_logged && options.level != ring::Consistency::DcOne);
   refusal = refusal.empty() ? key_refusal_of(request_.keys) : refusal;
-  refusal = refusal.empty() ? release_refusal_of(request, hub_.scripts(), routing_) : refusal;
+  if (routing_.phase == Phase::Waiting && is_store_script(request, hub_.scripts())) [[unlikely]] {
+    refusal = kScriptBeforeVersionsError;
+  }
   if (!refusal.empty()) {
     ring::reject_redis(call, refusal);
     return;
@@ -313,9 +319,7 @@ const LogRequest& EnginePath::describe(const call::Origin& origin, const redis::
 void EnginePath::compose(const call::Origin& origin, const redis::Request& request,
                          Operation::Kind kind) {
   request_.wants_resp3 =
-      request.version != resp::Version::Two &&
-      (routing_.has_member_list || routing_.releases == Routing::Releases::Current) &&
-      has_own_reply_types(request.command);
+      request.version != resp::Version::Two && has_own_reply_types(request.command);
   base::name_keys(request.database, request_.keys, names_);
   if (kind == Operation::Kind::Overwrite) {
     request_.command =

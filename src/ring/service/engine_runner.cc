@@ -134,8 +134,6 @@ void EngineRunner::follow(const EnginePlan& plan) {
 void EngineRunner::on_routing(const Routing& routing) {
   store_->set_clock_correction(routing.clock_correction_ms);
   ScriptCatalog& catalog = hub_.scripts();
-  catalog.has_earlier_member = routing.releases == Routing::Releases::SomeEarlier;
-  catalog.needs_short_keys = routing.needs_short_keys;
   catalog.has_several_ranges = routing.has_several_ranges;
   catalog.is_converting = routing.phase == Phase::Waiting || routing.phase == Phase::Switched;
   catalog.is_active = !routing.log_datacenter.empty();

@@ -38,8 +38,7 @@ std::string_view database_refusal(const DatabaseLimits& limits, std::uint32_t da
   }
   return database < limits.count ? ""
                                  : "ERR DB index is out of range: a store of the ring lacks this "
-                                   "database; select a lower one, or upgrade the members that run "
-                                   "release 0.4.0 or earlier";
+                                   "database; select a lower one";
 }
 
 std::string_view database_refusal(const Routing& routing, std::uint32_t database) {

@@ -10,7 +10,6 @@
 
 #include "core/call/call.h"
 #include "core/protocol/redis_commands/request.h"
-#include "ring/engine/engine.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "store/script/ring_form.h"
 
@@ -18,17 +17,6 @@ namespace kvferry::convergence {
 
 inline bool is_store_script(const redis::Request& request, const ScriptCatalog& scripts) noexcept {
   return script::is_evaluation(request.command) && scripts.holds_strings;
-}
-
-/// Returns an error for a Lua script on kvferry's own embedded or durable stores while some member
-/// of the ring may run an older kvferry version that cannot run scripts, and otherwise "". Without
-/// this check, an application's script could take a lock under one leader, and its script that
-/// unlocks could fail because the next leader runs the older version.
-inline std::string_view release_refusal_of(const redis::Request& request,
-                                           const ScriptCatalog& scripts, const Routing& routing) {
-  return is_store_script(request, scripts) && routing.releases != Routing::Releases::Current
-             ? script::kEarlierReleaseError
-             : std::string_view();
 }
 
 /// Returns a script call for an embedded or durable store, with one more argument that describes

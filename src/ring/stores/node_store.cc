@@ -25,7 +25,6 @@
 #include "ring/stores/saved_state.h"
 #include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/server_group.h"
-#include "ring/stores/strings/logged_scripts.h"
 #include "ring/stores/table/dialect.h"
 
 namespace kvferry::convergence {
@@ -99,10 +98,6 @@ class PoolStore final : public NodeStore {
   void write(const Write& write, Done<Written> done) override {
     if (!is_open()) {
       fail_later(std::move(done));
-    } else if (needs_short_keys() && !std::ranges::all_of(write.keys, base::is_short_name)) {
-      answer_later(
-          Written{.outcome = StoreOutcome::Rejected, .replies = {std::string(short_keys_reply())}},
-          std::move(done));
     } else if (const auto index = server_of_all(group_->layout(), write.keys)) {
       write_in_ring_time(group_->server(*index), write, group_->in_turn(*index, std::move(done)));
     } else {
@@ -304,11 +299,6 @@ class PoolStore final : public NodeStore {
   ServerStore& server_of(const std::string& key) const {
     return group_->server(group_->layout().server_of(key));
   }
-  bool needs_short_keys() const noexcept {
-    const NodeStoreOptions& options = context_.options;
-    return options.is_redis && place_.pool == nullptr && options.scripts != nullptr &&
-           options.scripts->needs_short_keys;
-  }
 
   /// Returns whether the store is open. If the store is closed, this moves from `done`, and calls
   /// that callback later with the outcome Failed.
@@ -419,7 +409,6 @@ class PoolStore final : public NodeStore {
       sum.has_expiring_keys = sum.has_expiring_keys || part.has_expiring_keys;
       if (sum.item_bytes_max == 0 || part.item_bytes_max < sum.item_bytes_max) {
         sum.item_bytes_max = part.item_bytes_max;
-        sum.earlier_item_bytes_max = part.earlier_item_bytes_max;
       }
       if (part.table_room_bytes) {
         sum.table_room_bytes = sum.table_room_bytes.value_or(0) + *part.table_room_bytes;

@@ -107,6 +107,17 @@ def test_a_majority_of_empty_caches_starts_cold_and_serves_everything(tmp_path, 
 
 
 @SLOW
+def test_a_new_ring_with_an_absent_member_refuses_scripts_only_until_it_has_versions(tmp_path):
+    with TrialRing(tmp_path, engine_in_turn(0), "memory") as ring:
+        first, second, _ = ring.nodes
+        ring.start(first)
+        ring.start(second)
+        script = ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "counter")
+        assert "only once it versions its keys" in str(ring.ask(first, *script))
+        assert ring.insist(first, *script) == 1
+
+
+@SLOW
 def test_caches_that_had_keys_before_their_nodes_started_do_not_start_cold(tmp_path):
     with TrialRing(tmp_path, engine_in_turn(0), "memcached") as ring:
         for node in ring.nodes[:2]:

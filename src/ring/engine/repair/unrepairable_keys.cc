@@ -16,8 +16,8 @@ void UnrepairableKeys::note(const Record& record, bool is_too_large) {
   }
   if (throttle_.allows(node_.environment.now())) {
     node_.log(base::LogLevel::Warning,
-              is_too_large ? "a value above 512 MiB cannot be copied whole; upgrade all nodes, and "
-                             "let them run the commands that copy in pieces"
+              is_too_large ? "a value above 512 MiB cannot be copied whole; let all stores "
+                             "run the commands that copy in pieces"
                            : "the store rejected a copied value; check its memory limit, and that "
                              "all stores have the same server version",
               {{"key", base::ClientData{record.key}},

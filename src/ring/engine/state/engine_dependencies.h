@@ -32,10 +32,6 @@ std::uint64_t state_owner_of(NodeId node, const ring::RingOptions& options);
 
 /// What the worker threads need to know to route their clients' requests.
 struct Routing {
-  /// What this node knows of the other members' software releases. `Current` means that all members
-  /// speak version 4 or later of the protocol between nodes.
-  enum class Releases : std::uint8_t { Unknown, SomeEarlier, Current };
-
   Phase phase = Phase::Starting;
   /// Applies only in Phase::Starting, in which worker threads normally hold their clients' requests
   /// back. If set, they pass the requests to the engine instead, which fails them.
@@ -54,15 +50,9 @@ struct Routing {
   bool is_up_to_date = false;
   /// `is_up_to_date` holds, and no repair has recently replaced a key in the store.
   bool is_steady = false;
-  /// The ring has agreed on a list of members, which implies that all members speak version 3 or
-  /// later of the protocol between nodes.
-  bool has_member_list = false;
-  /// Some member runs an earlier release, whose embedded stores can hold only short keys.
-  bool needs_short_keys = false;
   /// A majority of the members has different ring settings from this node, so this node's bucket
   /// types (key prefixes with their own settings) may be wrong.
   bool is_outvoted = false;
-  Releases releases = Releases::Unknown;
   /// The sum of the ids of all nodes that have not left, as a checksum of the membership. A worker
   /// thread receives the ring's members separately from this Routing, and may use `incomplete` only
   /// if those members have the same sum.

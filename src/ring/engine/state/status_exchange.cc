@@ -439,8 +439,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     node_.members.ask_again(sender);
     node_.announce();
   }
-  node_.peers.set_item_bytes_max(
-      sender, status.item_bytes_max.value_or(node_.state.figures().earlier_item_bytes_max));
+  node_.peers.set_item_bytes_max(sender, status.item_bytes_max.value_or(0));
   if (node_.peers.take_incarnations(sender, status)) {
     // The status has revealed a member's new incarnation (a stamp that is renewed when a store may
     // have lost data). That member announces it to all others itself, so in a large ring this node

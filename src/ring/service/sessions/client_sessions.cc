@@ -7,7 +7,6 @@
 #include "ring/service/sessions/transaction_call.h"
 #include "ring/service/sessions/waiting_pin.h"
 #include "ring/service/sessions/watch_pin.h"
-#include "ring/service/store_scripts.h"
 
 namespace kvferry::convergence {
 
@@ -19,11 +18,6 @@ std::string_view ClientSessions::join(const redis::Request& request, call::Block
     if (!refusal.empty()) {
       return refusal;
     }
-  }
-  if (const std::string_view refusal =
-          release_refusal_of(request, context_.hub.scripts(), context_.routing);
-      !refusal.empty()) {
-    return refusal;
   }
   const bool flushes = is_flush(request) && context_.hub.scripts().has_servers &&
                        (id == Id::Flushdb || context_.routing.databases.count == 1);

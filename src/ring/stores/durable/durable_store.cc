@@ -101,9 +101,10 @@ class DurableStore final : public ServerStore {
     if (!work.hard_state.empty()) {
       refresh_state();
     }
-    submit_execution(std::make_shared<DiskLogWork>(work, context_.options.is_redis,
-                                                   ScriptSetting::of(context_.options)),
-                     with_extra_time(work.extra_time, std::move(done)));
+    submit_execution(
+        std::make_shared<DiskLogWork>(work, context_.options.is_redis,
+                                      ScriptSetting{.hash_tag = context_.options.hash_tag}),
+        with_extra_time(work.extra_time, std::move(done)));
   }
   void apply(const LogWork& work, Done<LogApplied> done) override {
     refresh_state();
@@ -459,7 +460,6 @@ class DurableStore final : public ServerStore {
          .bytes = figures.disk_bytes,
          .limit_bytes = figures.disk_bytes + figures.room_bytes,
          .item_bytes_max = database_->item_bytes_max(),
-         .earlier_item_bytes_max = database_->earlier_item_bytes_max(),
          .write_refusal = std::string(figures.is_writable ? "" : kDurableWriteRefusal),
          .is_damaged = figures.is_damaged,
          .has_expiring_keys = has_expiring_keys_,

@@ -181,12 +181,6 @@ class ScriptCatalog {
   std::uint32_t histories_given_up = 0;
   /// Whether the node uses the embedded or the durable store, which hold only strings.
   std::atomic<bool> holds_strings{false};
-  /// Whether some member of the ring runs a kvferry release that lacks version 4 of the peer
-  /// protocol.
-  std::atomic<bool> has_earlier_member{false};
-  /// Whether keys are limited to 250 bytes, because a member runs an older kvferry release whose
-  /// embedded store cannot hold a longer key.
-  std::atomic<bool> needs_short_keys{false};
   /// Whether the ring's keys are divided among more than one set of replicas.
   std::atomic<bool> has_several_ranges{false};
   LibrarySet libraries;

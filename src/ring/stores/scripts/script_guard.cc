@@ -146,12 +146,10 @@ void ScriptGuard::send_script(call::Target& store, call::Call& call,
                               const redis::Request& request) {
   WrappedScriptPtr script = recorder_.append_unlogged(bytes_, request.command, request.args,
                                                       request.database, Wrapper::Guard);
-  // A member that still runs without replicated logs (`convergence: off`), or an older kvferry
-  // release, forwards EVALSHA without the script's text. The Redis server may then know a script
-  // that this node's catalog lacks.
-  const bool may_be_forwarded =
-      recorder_.catalog().is_converting || recorder_.catalog().has_earlier_member;
-  if (script == nullptr && is_call_by_digest(request.command) && may_be_forwarded) {
+  // A member that still runs without replicated logs (`convergence: off`) forwards EVALSHA without
+  // the script's text. The Redis server may then know a script that this node's catalog lacks.
+  if (script == nullptr && is_call_by_digest(request.command) &&
+      recorder_.catalog().is_converting) {
     bytes_.clear();
     // The other replicas run this call, so answering NOSCRIPT here would make the replicas diverge.
     store.send(call, request);

@@ -67,16 +67,13 @@ CommandPlan StringExecution::plan(const Cursor& at, Items& items) {
 CommandPlan StringExecution::plan_command(const LogRequest& request, Items& items) {
   const Dialect& dialect = planner_.dialect();
   const bool is_write = request.kind != LogRequest::Kind::Read;
-  const bool needs_short_keys = planner_.is_redis() && scripts_.setting().needs_short_keys;
-  const auto is_storable = [&](std::string_view key) {
-    return needs_short_keys ? base::is_short_name(key) : dialect.can_store(key);
-  };
+  const auto is_storable = [&](std::string_view key) { return dialect.can_store(key); };
   if (request.keys.empty() || !std::ranges::all_of(request.keys, is_storable)) {
     const bool has_database = base::database_of(first_key_of(request)) < base::kStoreDatabases;
     if (planner_.is_redis() && has_database && needs_no_key(request.command)) {
       return planner_.plan(request.command, std::nullopt, false);
     }
-    return {.error = needs_short_keys ? short_keys_reply() : dialect.error_of(Refusal::BadKey)};
+    return {.error = dialect.error_of(Refusal::BadKey)};
   }
   std::optional<std::uint64_t> cas;
   if (request.kind == LogRequest::Kind::Update && !planner_.is_redis()) {

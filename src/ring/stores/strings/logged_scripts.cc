@@ -7,11 +7,9 @@
 #include <vector>
 
 #include "core/base/clock.h"
-#include "core/base/store_keys.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
 #include "ring/stores/resp_text.h"
-#include "ring/stores/scripts/script_catalog.h"
 #include "ring/stores/strings/peer_limit.h"
 #include "ring/stores/table/dialect.h"
 #include "store/script/cpu_time.h"
@@ -34,17 +32,6 @@ constexpr script::TimeLimit kDiskWorkLimit{.cpu = base::Millis(750), .elapsed = 
 
 }  // namespace
 
-ScriptSetting ScriptSetting::of(const NodeStoreOptions& options) {
-  return {.hash_tag = options.hash_tag,
-          .has_earlier_member = options.scripts != nullptr && options.scripts->has_earlier_member,
-          .needs_short_keys = options.scripts != nullptr && options.scripts->needs_short_keys};
-}
-
-std::string_view short_keys_reply() {
-  static const std::string kReply = redis_error_line(base::kShortKeysError);
-  return kReply;
-}
-
 bool is_script_command(std::string_view command) noexcept {
   constexpr std::array<std::string_view, 4> kNames = {"eval", "evalsha", "eval_ro", "evalsha_ro"};
   return std::ranges::any_of(
@@ -52,11 +39,7 @@ bool is_script_command(std::string_view command) noexcept {
 }
 
 std::string_view LoggedScripts::admit() {
-  static const std::string kEarlierRelease = redis_error_line(script::kEarlierReleaseError);
   static const std::string kAfterStop = redis_error_line(script::kAfterStopError);
-  if (setting_.has_earlier_member) {
-    return kEarlierRelease;
-  }
   if (is_transaction_stopped) {
     return kAfterStop;
   }
@@ -79,7 +62,6 @@ std::string LoggedScripts::script_options(const LogWork& work, bool is_read) con
       {.is_logged = true,
        .is_read = is_read,
        .limits_keys = work.has_other_ranges,
-       .needs_short_keys = setting_.needs_short_keys,
        .hash_tag = setting_.hash_tag,
        .item_bytes_max = limit > kItemOverheadBytesMax ? limit - kItemOverheadBytesMax : limit,
        .time_max = setting_.runs_on_engine_thread ? time_left : base::Millis()});

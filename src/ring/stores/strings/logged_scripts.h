@@ -11,33 +11,19 @@
 
 #include "core/base/clock.h"
 #include "ring/model/store.h"
-#include "ring/stores/node_store.h"
 
 namespace kvferry::convergence {
 
 struct ScriptSetting {
   std::string hash_tag{};
-  /// Whether a member of the ring runs an older kvferry release. Scripts are refused then. Nodes
-  /// pass the identity of a script's caller along with the call, and the older member forwards
-  /// whatever a client sends, so a client could forge that identity.
-  bool has_earlier_member = false;
-  /// Whether keys are limited to 250 bytes, because some member's store cannot hold a longer key.
-  bool needs_short_keys = false;
-
   bool runs_on_engine_thread = true;
   /// Whether all scripts of one batch share one time budget, because they run without a pause
   /// between them.
   bool shares_time = true;
-
-  static ScriptSetting of(const NodeStoreOptions& options);
 };
 
 /// Whether `command`, which may be any bytes, is EVAL, EVALSHA or a read-only form of them.
 bool is_script_command(std::string_view command) noexcept;
-
-/// Returns the error reply to a request whose key is too long while ScriptSetting::needs_short_keys
-/// is set.
-std::string_view short_keys_reply();
 
 /// Decides whether each script of one log batch (a LogWork) may run, and with which time limit and
 /// options.
@@ -45,7 +31,6 @@ class LoggedScripts {
  public:
   explicit LoggedScripts(ScriptSetting setting) : setting_(std::move(setting)) {}
 
-  const ScriptSetting& setting() const noexcept { return setting_; }
   /// Call this just before a script would run. Returns "" if the script may run, and otherwise the
   /// error reply.
   std::string_view admit();

@@ -44,7 +44,7 @@ std::uint64_t new_record_bytes(const VersionTable& table, const Element& element
 /// round trip has at most one script, and the event loop runs in between, so each script gets its
 /// own time budget.
 ScriptSetting setting_of_rounds(const NodeStoreOptions& options) {
-  ScriptSetting setting = ScriptSetting::of(options);
+  ScriptSetting setting{.hash_tag = options.hash_tag};
   setting.shares_time = false;
   return setting;
 }
@@ -331,7 +331,7 @@ void TableStore::execute(const LogWork& work, Done<LogExecuted> done) {
   }
   run_directly(std::move(done), [this, work, refused = std::move(refusals)](Items& items) mutable {
     StringExecution execution(work, context_.options.is_redis, unix_ms(), std::move(refused),
-                              ScriptSetting::of(context_.options),
+                              ScriptSetting{.hash_tag = context_.options.hash_tag},
                               StringExecution::StoreKind::Cache);
     execution.run_all(items, [](const StringExecution::Cursor& /*at*/) { return true; });
     if (!work.hard_state.empty()) {

@@ -8,7 +8,6 @@
 
 #include "core/base/printable.h"
 #include "core/base/resources/size_text.h"
-#include "core/base/store_keys.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
@@ -127,7 +126,7 @@ std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
   if (!convergence::database_refusal(ring_.databases, key.database).empty()) {
     return std::ranges::count(ring_.databases.reserved, key.database) != 0
                ? "is in the ring's version_db; give the nodes another version_db"
-               : "is in a database that the ring's stores lack; upgrade all nodes, or use Redis "
+               : "is in a database that the ring's stores lack; use Redis "
                  "servers with more databases";
   }
   if (key.key.starts_with(convergence::kDatabaseMark)) {
@@ -142,17 +141,13 @@ std::string RestoreCheck::find_misfit(const convergence::BackupKey& key) const {
   }
   if (string_store_.empty()) {
     return has_encoding(key, convergence::Encoding::Stream) && ring_.takes_streams != true
-               ? "is a stream, which some node cannot build; upgrade all nodes, and allow their "
+               ? "is a stream, which some node cannot build; allow the "
                  "servers' user the commands for copies of streams"
                : "";
   }
   if (!has_encoding(key, convergence::Encoding::String)) {
     return "is not a string, and " + string_store_ +
            " holds only strings; use a ring of Redis or Valkey servers";
-  }
-  // Embedded stores have one database only in releases that also limit their keys.
-  if (ring_.is_redis && ring_.databases.count == 1 && !base::is_short_name(key.key)) {
-    return "is empty or too long for a node of release 0.4.0 or earlier; upgrade all nodes";
   }
   const convergence::Dialect& dialect =
       ring_.is_redis ? convergence::embedded_redis_dialect() : convergence::memcached_dialect();

@@ -216,7 +216,7 @@ class RingRestore {
     if (!takes_pieces() && value->bytes > kWholeImportBytesMax) {
       return key_text(piece.database, piece.key) +
              " is above 256 MiB, and needs a ring that copies values in pieces; use Redis or "
-             "Valkey servers, and upgrade all nodes";
+             "Valkey servers";
     }
     if (!is_joined) {
       piece.encoding = encoding;

@@ -90,7 +90,6 @@ base::Result<void> DurableStores::prepare(const Configuration& wanted, bool has_
           durable::DatabaseOptions{.path = pool.durable.path,
                                    .memory_bytes = pool.durable.memory_bytes,
                                    .item_bytes_max = model.process.store.item_limit_of(pool),
-                                   .earlier_item_bytes_max = model.process.store.item_bytes_max,
                                    .is_replica = has_versions(pool, wanted),
                                    .policy = policy_of(pool, wanted),
                                    .now_ms =
