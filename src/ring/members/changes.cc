@@ -108,8 +108,8 @@ std::string Changes::obstacle_of_newcomer(const Change& change) const {
                ? "it does not answer; start it, or correct its seed"
                : "";
   }
-  if (contact->is_earlier_release() || contact->answer() == nullptr) {
-    return "it runs an earlier release; upgrade it";
+  if (contact->has_refused()) {
+    return "it " + std::string(kOutdatedText);
   }
   const Hello* const answer = contact->present_answer();
   if (answer == nullptr) {
@@ -285,8 +285,7 @@ MemberList Changes::successor(std::span<const Change> changes) const {
 }
 
 bool Changes::can_make_first_list() const {
-  if (context_.list().exists() || context_.role != Role::Member ||
-      context_.settings.protocol < kListProtocol) {
+  if (context_.list().exists() || context_.role != Role::Member) {
     return false;
   }
   if (contacts_.dialed().empty()) {
@@ -302,9 +301,7 @@ bool Changes::can_make_first_list() const {
       voters.size() > 1 ? !context_.facts.is_solo : voters.size() == 1 && must_decide;
   // Every member must vote on the first list. A member that had not voted would lack the new ring
   // id, and would conclude that its store belongs to another ring.
-  const auto takes_part = [this](NodeId id) {
-    return id == context_.self || (is_reachable(id) && !contacts_.find(id)->is_earlier_release());
-  };
+  const auto takes_part = [this](NodeId id) { return id == context_.self || is_reachable(id); };
   return is_ring && std::ranges::all_of(voters, takes_part) && context_.host.do_all_agree();
 }
 

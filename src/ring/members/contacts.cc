@@ -22,11 +22,6 @@ void Contact::on_link(LinkState state, std::uint64_t connection, base::SteadyTim
   repeat_hello();
 }
 
-bool Contact::can_ask() const noexcept {
-  const bool has_refused = is_answered() && is_earlier_release_;
-  return stage_ != Stage::Down && !is_asking_ && !has_refused;
-}
-
 bool Contact::begin_hello(std::uint64_t hash) {
   KVF_CHECK(can_ask());
   is_asking_ = std::exchange(told_, hash) != hash;
@@ -53,7 +48,6 @@ void Contact::on_hello_answered(const Hello& reply) {
   KVF_CHECK(stage_ != Stage::Down);
   stage_ = std::max(stage_, Stage::Answered);
   is_asking_ = false;
-  is_earlier_release_ = false;
   if (!reply.list.members.empty() || process_ != reply.process()) {
     offered_ = reply.list.members.empty() ? MemberList() : reply.list;
   }
@@ -68,16 +62,11 @@ void Contact::on_hello_answered(const Hello& reply) {
 }
 
 void Contact::on_hello_refused() {
+  KVF_CHECK(stage_ != Stage::Down);
+  stage_ = std::max(stage_, Stage::Answered);
   is_asking_ = false;
   answer_.reset();
   process_ = 0;
-  skip_hello();
-}
-
-void Contact::skip_hello() {
-  KVF_CHECK(stage_ != Stage::Down);
-  stage_ = std::max(stage_, Stage::Answered);
-  is_earlier_release_ = true;
 }
 
 bool Contact::on_request(const Hello& request) {
@@ -90,29 +79,18 @@ bool Contact::on_request(const Hello& request) {
     // `admits` says that the peer accepts this node's messages. The first Hello that the peer sends
     // as a request on a connection never has the flag, even if the peer does accept them. A request
     // may therefore set the stored flag, but only a reply may clear it.
-    const bool admits = answer_->admits || request.admits;
-    keep(request);
-    answer_->admits = admits;
+    Hello newer = request;
+    newer.admits = answer_->admits || request.admits;
+    keep(newer);
   }
   return true;
-}
-
-bool Contact::on_status_reply(std::uint32_t process) {
-  if (!is_open()) {
-    return false;
-  }
-  if (is_earlier_release_) {
-    process_ = process;
-  }
-  return process_ == process;
 }
 
 bool Contact::update_stage() {
   if (!is_answered()) {
     return false;
   }
-  const bool admits_this_node = is_earlier_release_ || (answer_ && answer_->admits);
-  const Stage next = is_trusted_ && admits_this_node ? Stage::Open : Stage::Answered;
+  const Stage next = is_trusted_ && answer_ && answer_->admits ? Stage::Open : Stage::Answered;
   return std::exchange(stage_, next) != next;
 }
 

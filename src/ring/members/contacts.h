@@ -29,6 +29,9 @@ namespace kvferry::convergence::members {
 /// which peers have reached it.
 inline constexpr std::size_t kCallersMax = 16;
 
+/// Describes a peer that refuses a Hello, or whose status does not offer peer protocol 7.
+inline constexpr std::string_view kOutdatedText = "runs a release before 0.8.0; upgrade it";
+
 /// Returns the link id for a probe. A probe is an extra connection to an address that is not, or
 /// not yet, the address in use for `node`.
 NodeId probe_link(NodeId node, std::string_view address);
@@ -54,28 +57,23 @@ class Contact {
 
   void on_link(LinkState state, std::uint64_t connection, base::SteadyTime now);
 
-  /// Whether a Hello (the handshake message) can be sent now. At most one Hello is outstanding, and
-  /// a peer of an earlier release, which has refused a Hello, gets no further one.
-  bool can_ask() const noexcept;
+  /// Whether a Hello (the handshake message) can be sent now. At most one Hello is outstanding.
+  bool can_ask() const noexcept { return stage_ != Stage::Down && !is_asking_; }
   /// Returns false if the last Hello that was sent had the same `hash`, so that nothing needs to be
   /// sent. After a result of true, the caller must send the new Hello.
   bool begin_hello(std::uint64_t hash);
   /// Makes the next Hello go out even if its content has not changed.
   void repeat_hello() noexcept { told_.reset(); }
   void on_hello_answered(const Hello& reply);
-  /// Records that the peer has refused the Hello, which only a peer of an earlier release does.
+  /// Records that the peer has refused the Hello. The contact then stays closed.
   void on_hello_refused();
   void on_hello_lost() noexcept { is_asking_ = false; }
-  /// Skips the Hello handshake, and treats the peer as running a release that has no handshake. A
-  /// node does so for every peer if the node itself is limited to a protocol version without the
-  /// handshake.
-  void skip_hello();
   /// Stores an incoming Hello as the peer's latest state. Returns false, and stores nothing, unless
   /// the Hello is from the same process that has answered on this outgoing connection.
   bool on_request(const Hello& request);
   /// Returns whether the handshake on this connection has succeeded, and `process`, the process id
   /// in a Status reply, is that of the process that the handshake has verified.
-  bool on_status_reply(std::uint32_t process);
+  bool is_open_to(std::uint32_t process) const noexcept { return is_open() && process_ == process; }
 
   /// Discards the list of the ring's members that the peer has offered in its Hello. An offer
   /// otherwise outlasts the peer's process, so this node could still adopt the list later.
@@ -104,7 +102,7 @@ class Contact {
     return link_ == LinkState::Untried || stage_ == Stage::Connected;
   }
   bool is_trusted() const noexcept { return is_trusted_; }
-  bool is_earlier_release() const noexcept { return is_earlier_release_; }
+  bool has_refused() const noexcept { return is_answered() && !answer_; }
 
   /// Returns the peer's latest Hello, which may be from an earlier connection, or null.
   const Hello* answer() const noexcept { return answer_ ? &*answer_ : nullptr; }
@@ -115,8 +113,7 @@ class Contact {
   }
   /// Returns the member list from the peer's latest reply that contained a list.
   const MemberList& offered() const noexcept { return offered_; }
-  /// Returns the id of the peer's process, which comes from its Hello, or from its Status reply if
-  /// the peer runs an earlier release.
+  /// Returns the id of the peer's process, which comes from its Hello.
   std::uint32_t process() const noexcept { return process_; }
 
   const NodeId node;  // The node that is expected at `address`.
@@ -141,7 +138,6 @@ class Contact {
   NodeId answer_id_ = 0;
   MemberList offered_;
   std::uint32_t process_ = 0;
-  bool is_earlier_release_ = false;
   bool is_trusted_ = false;
 };
 

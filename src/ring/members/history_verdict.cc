@@ -79,18 +79,12 @@ OwnVerdict judge_own_store(std::span<const PeerFacts> peers, const OwnFacts& own
       has_own_history |= knows_more_than(peer, own);
     }
   }
-  // A member of an earlier release cannot tell whether this node's store is an old snapshot. Count
-  // such members toward the majority that says so, because this node would otherwise wait for their
-  // opinion forever.
-  const auto abstainers =
-      static_cast<std::size_t>(std::ranges::count(peers, false, &PeerFacts::has_marks));
   // Each save adds a timestamp to a store, and the peers remember it. Treat this node's store as a
   // restored snapshot if a majority remembers timestamps that the store lacks. One peer may have
   // got its timestamp from a clone of the store, but a majority has seen the real store. Keep the
   // data, though, if some peer's store in turn lacks a timestamp that this node remembers of it,
   // because this node's store may then be the only right one.
-  verdict.must_recover |=
-      witnesses > 0 && witnesses + abstainers >= own.majority && !has_own_history;
+  verdict.must_recover |= witnesses > 0 && witnesses >= own.majority && !has_own_history;
   return verdict;
 }
 

@@ -48,10 +48,8 @@ struct StoreFacts {
 /// What one peer's Hello shows about the histories of the two nodes' stores. The defaults describe
 /// a healthy peer.
 struct PeerFacts {
-  /// Whether the peer's release supports marks, the saved timestamps that reveal a restored store.
-  bool has_marks = true;
-  /// Whether the two stores' histories can be compared: the peer supports the comparison and has
-  /// this ring's id, and this node has opened its store.
+  /// Whether the two stores' histories can be compared: the peer's Hello has a trace and this
+  /// ring's id, and this node has opened its store.
   bool is_comparable = true;
   /// Whether this node's store contains the last save that this node has announced to the peer.
   StoreFacts own{};

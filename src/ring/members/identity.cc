@@ -97,9 +97,6 @@ bool Identity::on_store_opened(const NodeState* stored, bool is_own, bool is_int
 /// Returns the ring id of the process that has answered at `contact`. The result is 0 if its ring
 /// has no id, and empty if the process is in no ring yet.
 std::optional<RingId> Identity::ring_of(const Contact& contact) const {
-  if (contact.is_earlier_release()) {
-    return 0;
-  }
   const Hello* const answer = contact.answer();
   if (answer == nullptr || answer->role == Role::Foreign ||
       (answer->is_solo && context_.ring_id() != 0)) {
@@ -114,9 +111,7 @@ bool Identity::is_stranger(const Contact& contact) const {
   if (context_.ring_id() != 0) {
     return theirs && theirs != context_.ring_id();
   }
-  const RingId id = contact.answer() != nullptr && !contact.is_earlier_release()
-                        ? contact.answer()->ring_id()
-                        : 0;
+  const RingId id = contact.answer() != nullptr ? contact.answer()->ring_id() : 0;
   return theirs && id != 0 && id != context_.state.pending_id && has_versions();
 }
 
@@ -261,17 +256,13 @@ void Identity::review_claim() {
     is_claimed_ = false;
     return;
   }
-  const auto claims = [this](const Caller& caller) {
+  const auto claims = [](const Caller& caller) {
     const Hello& hello = caller.hello;
-    if (!hello.list.exists() || hello.role != Role::Member) {
-      return false;
-    }
     // A peer that has connected to this node sets `is_claimed_` only if its member list names this
     // node. A ring also connects to any host that a mistyped seed address names, and that must not
-    // keep an unrelated one-node ring from serving. A peer of an earlier release does not report
-    // whether it lists this node, so it sets the flag only if this node has no keys.
-    return hello.profile ? hello.profile->lists_receiver
-                         : hello.format == kFirstHelloFormat && !context_.facts.has_records;
+    // keep an unrelated one-node ring from serving.
+    return hello.list.exists() && hello.role == Role::Member && hello.profile &&
+           hello.profile->lists_receiver;
   };
   const bool is_alone = context_.discovered.empty() || context_.facts.is_solo;
   if (is_alone && began_empty() && std::ranges::any_of(contacts_.callers(), claims)) {
@@ -387,13 +378,7 @@ bool Identity::trusts(const Contact& contact) const {
   // An empty node takes data only from the ring that it has chosen to join.
   const std::optional<RingId> theirs = ring_of(contact);
   const bool is_choosing = own == 0 && !has_versions() && !context_.facts.is_versioned;
-  const bool may_follow = !is_choosing || !theirs || theirs == ring_to_join_ ||
-                          context_.settings.protocol < kListProtocol;
-  if (contact.is_earlier_release()) {
-    // A peer of an earlier release cannot show a ring id, so only a ring without an id can trust
-    // that peer.
-    return (own == 0 && may_follow) || !compares_ids;
-  }
+  const bool may_follow = !is_choosing || !theirs || theirs == ring_to_join_;
   // The peer must have the expected name. A wrong seed may lead to a different member, whose
   // answers would then count twice.
   if (contact.answer() == nullptr || id_of(contact.answer()->entry) != contact.node) {
@@ -424,8 +409,7 @@ bool Identity::trusts(const Contact& contact) const {
 }
 
 bool Identity::admits(const Claim& claim) const {
-  if (!context_.settings.has(Safeguard::ProcessAtAddress) ||
-      context_.settings.protocol < kListProtocol) {
+  if (!context_.settings.has(Safeguard::ProcessAtAddress)) {
     return true;
   }
   const Hello* const hello = find_hello(contacts_, claim);
@@ -485,9 +469,6 @@ bool Identity::may_merge_with(const Contact& contact) const {
         return other.first == other.second.node && other.second.address == contact.address;
       })) {
     return false;
-  }
-  if (contact.is_answered() && contact.is_earlier_release()) {
-    return context_.ring_id() == 0;
   }
   const Hello* const answer = contact.present_answer();
   if (answer == nullptr || answer->ring_id() != context_.ring_id() || answer->is_excluded()) {

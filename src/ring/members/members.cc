@@ -181,9 +181,9 @@ void Members::serve(const Proposal& request, base::Callback<void(ProposalReply*)
   changes_.acceptor().serve(request, std::move(respond));
 }
 
-bool Members::on_status_reply(NodeId member, std::uint32_t process) {
-  Contact* const contact = contacts_.find(member);
-  return contact != nullptr && contact->on_status_reply(process);
+bool Members::is_open_to(NodeId member, std::uint32_t process) const {
+  const Contact* const contact = contacts_.find(member);
+  return contact != nullptr && contact->is_open_to(process);
 }
 
 void Members::ask_again(NodeId member) {
@@ -352,9 +352,6 @@ void Members::review_aliases() {
 void Members::review_contacts() {
   const Hello own = compose();
   for (auto& [link, contact] : contacts_.all()) {
-    if (contact.link() == LinkState::Up && context_.settings.protocol < kListProtocol) {
-      contact.skip_hello();
-    }
     contact.set_trusted(link == contact.node && identity_.trusts(contact));
     if (contact.update_stage()) {
       context_.host.on_open_changed(link);
@@ -407,25 +404,23 @@ Hello Members::compose() const {
   const LocalFacts& facts = context_.facts;
   const bool lacks_id = context_.ring_id() == 0;
   const auto is_usable = [this](const auto& one) { return context_.host.is_responsive(one.first); };
-  return {
-      .format = context_.settings.protocol < kForkCheckProtocol ? kFirstHelloFormat : kHelloFormat,
-      .clock = context_.host.next_stamp({}),
-      .entry = context_.own,
-      .address = context_.own_address,
-      .store = context_.settings.store_name.substr(0, kAddressBytesMax),
-      .list = {.version = list().version},
-      .pending_id = state().pending_id,
-      .held_address = state().held_address,
-      .incarnation = facts.incarnation,
-      .role = role(),
-      .has_versions = lacks_id && identity_.has_versions(),
-      .is_solo = lacks_id && facts.is_solo,
-      .can_join = role() == Role::Outside && facts.is_store_ready &&
-                  std::ranges::any_of(contacts_.all(), is_usable),
-      .asks_to_join = asks_to_join_until_.has_value(),
-      .has_accepted = state().accepted.exists(),
-      .has_stale_seeds = notices_.find_stale_seed() != nullptr,
-      .client_ports = context_.settings.client_ports};
+  return {.clock = context_.host.next_stamp({}),
+          .entry = context_.own,
+          .address = context_.own_address,
+          .store = context_.settings.store_name.substr(0, kAddressBytesMax),
+          .list = {.version = list().version},
+          .pending_id = state().pending_id,
+          .held_address = state().held_address,
+          .incarnation = facts.incarnation,
+          .role = role(),
+          .has_versions = lacks_id && identity_.has_versions(),
+          .is_solo = lacks_id && facts.is_solo,
+          .can_join = role() == Role::Outside && facts.is_store_ready &&
+                      std::ranges::any_of(contacts_.all(), is_usable),
+          .asks_to_join = asks_to_join_until_.has_value(),
+          .has_accepted = state().accepted.exists(),
+          .has_stale_seeds = notices_.find_stale_seed() != nullptr,
+          .client_ports = context_.settings.client_ports};
 }
 
 /// Adds to `hello` what this node knows about the receiver. From `seen_process`, the receiver
@@ -438,10 +433,8 @@ void Members::address_to(Hello& hello, NodeId receiver, const Hello* theirs) con
   hello.seen_process =
       seen != nullptr && seen->ring_id() == context_.ring_id() ? seen->process() : 0;
   hello.admits = theirs != nullptr && admits(claim_of(*theirs)) && !traces_.refuses(*theirs);
-  if (hello.format > kFirstHelloFormat) {
-    traces_.extend(hello, receiver, theirs);
-  }
-  if (theirs != nullptr && std::min(theirs->format, hello.format) > kFirstHelloFormat) {
+  traces_.extend(hello, receiver, theirs);
+  if (theirs != nullptr) {
     Profile& profile = hello.profile.emplace(context_.facts.profile);
     profile.store_held_at = identity_.store_held_at();
     profile.lists_receiver = list().find_present(receiver) != nullptr;
@@ -588,11 +581,6 @@ void Members::log_notices() {
 bool Members::is_open(NodeId member) const {
   const Contact* const contact = contacts_.find(member);
   return contact != nullptr && contact->is_open();
-}
-
-bool Members::has_answered_hello(NodeId member) const {
-  const Contact* const contact = contacts_.find(member);
-  return contact != nullptr && contact->is_answered() && !contact->is_earlier_release();
 }
 
 bool Members::is_opening(NodeId member) const {

@@ -41,9 +41,8 @@ class Members {
   Hello on_hello(const Hello& request);
   void serve(const Proposal& request, base::Callback<void(ProposalReply*)> respond);
   /// Returns whether `process`, the sender's id in a Status reply, is the process that identified
-  /// itself in the handshake on the connection to `member`. A peer of an earlier release has no
-  /// handshake, so its first Status reply identifies its process.
-  bool on_status_reply(NodeId member, std::uint32_t process);
+  /// itself in the handshake on the connection to `member`.
+  bool is_open_to(NodeId member, std::uint32_t process) const;
   /// Sends the Hello (the handshake message) to `member` again, because that member seems to have a
   /// different member list.
   void ask_again(NodeId member);
@@ -75,7 +74,6 @@ class Members {
   /// Whether `member` is connected, and its handshake is still running or the connection is new, so
   /// that is_open() will probably be true in a moment.
   bool is_opening(NodeId member) const;
-  bool has_answered_hello(NodeId member) const;
   bool admits(const Claim& claim) const { return identity_.admits(claim); }
   /// Whether the node is still waiting for its peers' first answers, which may show that its store
   /// belongs to another ring, or that the node was replaced. Once false, the result stays false.

@@ -7,8 +7,7 @@
 namespace kvferry::convergence::members {
 namespace {
 
-/// Decodes the fields that a Hello has beyond format 1.
-bool get_later_fields(Decoder& decoder, Hello& hello) {
+bool get_optional_fields(Decoder& decoder, Hello& hello) {
   const bool is_sound = decoder.get(hello.trace) && decoder.get(hello.profile) &&
                         (hello.format < kFlagsHelloFormat || decoder.get(hello.flags));
   hello.client_ports.reports_roles = (hello.flags.value_or(0) & kReportsRolesFlag) != 0;
@@ -29,8 +28,7 @@ base::Result<Hello> parse_hello(std::string_view bytes) {
   Hello hello;
   Decoder decoder(bytes);
   const auto get_all = [&decoder](auto&... field) { return (decoder.get(field) && ...); };
-  if (!std::apply(get_all, Hello::first_fields(hello)) ||
-      (hello.format > kFirstHelloFormat && !get_later_fields(decoder, hello))) {
+  if (!std::apply(get_all, Hello::first_fields(hello)) || !get_optional_fields(decoder, hello)) {
     return problem("the hello is incomplete");
   }
   if (hello.format == 0 || (hello.format <= kHelloFormat && !decoder.rest().empty())) {

@@ -22,28 +22,22 @@
 namespace kvferry::convergence::members {
 
 /// The value of Envelope::epoch (the time of the sender's last FLUSHALL) in every Hello. No ring
-/// ever has this value. An earlier release, which does not know Hello, therefore sees an epoch that
-/// differs from its own, and quietly refuses the message.
+/// ever has this value. The value tells a Hello from a Submit, whose frame type it shares.
 inline constexpr Stamp kHelloEpoch{.time = std::numeric_limits<std::uint64_t>::max()};
-/// The format version of a Hello. A later format may only append fields. A node of peer protocol 4
-/// sends format 2, which appends a HelloTrace. If the receiver is known to use format 2 as well, a
-/// Profile follows the HelloTrace.
+/// The format version of a Hello. A later format may only append fields.
 inline constexpr std::uint8_t kHelloFormat = 2;
-inline constexpr std::uint8_t kFirstHelloFormat = 1;
 /// A Hello has this format only if it carries flags, which are encoded after the Profile.
 inline constexpr std::uint8_t kFlagsHelloFormat = 3;
 /// The Hello flag that carries ClientPorts::reports_roles: the sender's data port is its
 /// `primary_listen` port.
 inline constexpr std::uint8_t kReportsRolesFlag = 1;
 /// This Hello flag says that ClientPorts::cluster (the Redis Cluster port) is encoded after the
-/// flags. Releases that do not know the flag cannot be members of a ring with such a port anyway,
-/// because they lack the hash function with which such a ring places its keys.
+/// flags.
 inline constexpr std::uint8_t kClusterPortFlag = 2;
 /// This Hello flag says that the sender is about to add the receiver to the ring.
 inline constexpr std::uint8_t kProbesFlag = 0x20;
 /// A joining node sets kCopiesEarlyFlag in its Hello while it copies the keys that it will own, and
-/// kLacksRoomFlag if its store has no room for them (see EarlyCopyStage). A member that runs an
-/// earlier release ignores both flags, and adds the joining node to the ring at once.
+/// kLacksRoomFlag if its store has no room for them (see EarlyCopyStage).
 inline constexpr std::uint8_t kCopiesEarlyFlag = 0x40;
 inline constexpr std::uint8_t kLacksRoomFlag = 0x80;
 
@@ -157,7 +151,8 @@ struct Hello {
   /// name, or 0 if no process of this ring answers.
   std::uint32_t seen_process = 0;
   bool admits = false;  // Whether the sender would answer a Status message from the receiver.
-  std::optional<HelloTrace> trace{};
+  std::optional<HelloTrace> trace{};  // Absent in the reply to a Hello for another node.
+  /// Absent until the sender has had a Hello from the receiver on the same connection.
   std::optional<Profile> profile{};
   std::optional<std::uint8_t> flags{};
   std::optional<HostPort> cluster_port{};
@@ -177,7 +172,7 @@ struct Hello {
     return std::tuple_cat(first_fields(self),
                           std::tie(self.trace, self.profile, self.flags, self.cluster_port));
   }
-  /// Returns the fields that a Hello of format 1 has.
+  /// Returns the fields that every Hello has.
   static auto first_fields(auto& self) {
     return std::tie(self.format, self.clock, self.entry, self.address, self.store, self.list,
                     self.pending_id, self.held_address, self.incarnation, self.role,

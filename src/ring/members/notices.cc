@@ -174,10 +174,8 @@ std::optional<Notice> Notices::about(const Contact& contact) const {
   if (is_tls_fault(contact.link())) {
     return there(Kind::Tls, peer_tls_text(contact.link()));
   }
-  if (contact.is_answered() && contact.is_earlier_release()) {
-    return context_.ring_id() == 0
-               ? std::nullopt
-               : std::optional(there(Kind::Stranger, "runs an earlier release; upgrade it"));
+  if (contact.has_refused()) {
+    return there(Kind::Stranger, kOutdatedText);
   }
   if (answer == nullptr) {
     return std::nullopt;
@@ -236,9 +234,9 @@ std::optional<Notice> Notices::about(const Hello& caller) const {
     return there(Kind::Replaced, kReplacedText);
   }
   // Decide whether to report the node that has connected to this one (`caller`) as a new host that
-  // wants to join. A caller at a member's address is not reported here, because that address gets
-  // its own notice. A former member that still has its old store is not reported either. A new host
-  // that only reuses a former member's name and tokens is reported.
+  // wants to join. An Unconfirmed caller is always reported. An outsider at a member's address is
+  // not, because that address gets its own notice, and neither is a former member that still has
+  // its old store. A new host that only reuses a former member's name and tokens is reported.
   const bool is_new_host =
       context_.list().find(id_of(caller.entry)) == nullptr || caller.held_address.empty();
   const bool is_newcomer = caller.role == Role::Outside && is_new_host &&

@@ -15,9 +15,6 @@
 
 namespace kvferry::convergence::members {
 
-/// Describes a peer that refuses a Hello, or whose status does not offer peer protocol 7.
-inline constexpr std::string_view kOutdatedText = "runs a release before 0.8.0; upgrade it";
-
 class Notices {
  public:
   /// All arguments must outlive the Notices object.

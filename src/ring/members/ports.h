@@ -46,7 +46,7 @@ struct LocalFacts {
 
 struct HelloResult {
   const Hello* hello = nullptr;
-  /// Whether the peer has refused the Hello, which means that it runs an earlier release.
+  /// Whether the peer has refused the Hello, which means that it is too old to know that message.
   bool is_refused = false;
 };
 

@@ -47,8 +47,8 @@ struct Profile {
 };
 
 bool is_well_formed(const Profile& profile);
-/// Returns the names of the settings that must be equal and are not, as in "hash and hash_tag".
-/// `theirs` is null for a peer of an earlier release, which reveals only that some setting differs.
+/// Returns the names of the settings that must be equal and are not, as in "hash and hash_tag". If
+/// the peer has sent no profile, `theirs` is null, and the result lists all such settings.
 std::string name_differences(const Profile& own, const Profile* theirs);
 
 }  // namespace kvferry::convergence::members

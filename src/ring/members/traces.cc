@@ -90,7 +90,6 @@ PeerFacts Traces::describe(const Hello& hello) const {
   const Mark seen = marks_.seen_of(hello);
   const bool is_for_self = hello.receiver == context_.self;
   PeerFacts peer{
-      .has_marks = hello.trace.has_value(),
       .is_comparable = hello.trace && marks_.process() != 0 && list.exists() &&
                        hello.ring_id() == context_.ring_id() &&
                        context_.settings.has(Safeguard::StoreMarks),

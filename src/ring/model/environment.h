@@ -56,8 +56,8 @@ enum class MessageType : std::uint8_t {
   Export = 81,
   Describe = 82,
   Proposal = 83,
-  /// The handshake message. On the wire it is sent with the frame type of Submit, because earlier
-  /// releases do not know type 84.
+  /// The handshake message. On the wire it is sent with the frame type of Submit, and kHelloEpoch
+  /// marks it.
   Hello = 84,
   Stage = 85,
 };

@@ -204,10 +204,7 @@ void Messenger::on_request(MessageType type, std::string_view payload, Responder
   Envelope envelope;
   const bool has_envelope = decoder.get(envelope);
   if (has_envelope && envelope.epoch == members::kHelloEpoch) {
-    // A Hello is the first message on a connection. If a test has set `protocol` to that of a
-    // release without Hellos, refuse the Hello as that release does.
-    const std::optional<members::Hello> hello =
-        node_.settings.protocol < kListProtocol ? std::nullopt : take_hello(decoder.rest());
+    const std::optional<members::Hello> hello = take_hello(decoder.rest());
     respond(hello ? compose_hello(handler_.greet(*hello)) : std::string());
     return;
   }

@@ -164,10 +164,7 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
 bool Peers::speaks(NodeId id, std::uint32_t protocol) const {
   KVF_DCHECK(protocol >= kListProtocol);
   const Peer* const peer = find(id);
-  // A status does not show whether a node speaks version 3 of the peer protocol, but only a node
-  // with version 3 or later answers a Hello message.
-  const bool is_offered = id == node_.self() || (peer != nullptr && peer->protocol >= protocol) ||
-                          (protocol == kListProtocol && members_.has_answered_hello(id));
+  const bool is_offered = id == node_.self() || (peer != nullptr && peer->protocol >= protocol);
   return is_offered && node_.settings.protocol >= protocol;
 }
 

@@ -274,7 +274,7 @@ void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
     }
     return;
   }
-  if (!node_.members.on_status_reply(id, reply->clock.origin)) {
+  if (!node_.members.is_open_to(id, reply->clock.origin)) {
     // Ask again, because the connection has closed or has reached another process since the
     // request.
     exchange(id);

@@ -256,16 +256,6 @@ TEST(FirstList, WaitsUntilAllMembersAgree) {
   EXPECT_EQ(rig.node.list().entries(), list_of("ab").entries());
 }
 
-TEST(FirstList, WaitsWhileAMemberRunsAnEarlierRelease) {
-  Rig rig("bc");
-  rig.host.all_agree = true;
-  rig.start("b", hello_of('b'));
-  rig.start("c", std::nullopt);
-  rig.call(hello_of('b'));
-  rig.open(store_of());
-  EXPECT_FALSE(rig.node.list().exists());
-}
-
 TEST(FirstList, IsNotMadeByANodeThatMayYetMeetItsRing) {
   Rig rig("");
   rig.host.all_agree = true;

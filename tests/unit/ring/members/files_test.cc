@@ -138,13 +138,6 @@ TEST(LoneNode, StaysOutOnlyIfItBeganEmptyAndARingListsIt) {
   EXPECT_EQ(role_after_call(call_to_member(false), true, false), Role::Member);
 }
 
-TEST(LoneNode, StaysOutForAnEarlierReleaseOnlyWhileItHasNoKeys) {
-  Hello hello = hello_of('b', list_of("ab"));
-  hello.format = kFirstHelloFormat;
-  EXPECT_EQ(role_after_call(hello, true, false), Role::Unconfirmed);
-  EXPECT_EQ(role_after_call(hello, true, true), Role::Member);
-}
-
 TEST(LoneNode, StaysOutWithoutFurtherCallsUntilItsSeedsNameTheRing) {
   Rig rig("");
   rig.open_empty();
@@ -161,12 +154,9 @@ TEST(LoneNode, StaysOutWithoutFurtherCallsUntilItsSeedsNameTheRing) {
   EXPECT_EQ(rig.node.list(), list_of("ab"));
 }
 
-TEST(OwnProfile, GoesOnlyToANodeThatKnowsItsFormat) {
+TEST(OwnProfile, SaysWhetherTheReceiverIsAMember) {
   Rig rig(list_of("abc"));
-  Hello request = hello_of('b', list_of("abc"));
-  EXPECT_TRUE(rig.call(request).profile.value_or(Profile()).lists_receiver);
-  request.format = kFirstHelloFormat;
-  EXPECT_FALSE(rig.call(request).profile.has_value());
+  EXPECT_TRUE(rig.call(hello_of('b', list_of("abc"))).profile.value_or(Profile()).lists_receiver);
 }
 
 }  // namespace

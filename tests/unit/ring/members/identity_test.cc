@@ -289,10 +289,10 @@ TEST(RingChoice, TheRosterTakesNoNodeWhileTheFirstListIsBeingDecided) {
   EXPECT_TRUE(rig.host.discovered.empty());
 }
 
-TEST(RingChoice, AnEarlierReleaseDoesNotJoinAgainUnderAMistypedName) {
+TEST(RingChoice, AMemberDoesNotJoinAgainUnderAMistypedName) {
   Rig rig("b");
-  rig.start("b", std::nullopt);
-  rig.start("y", std::nullopt);
+  rig.start("b", hello_of('b'));
+  rig.start("y", hello_of('y'));
   rig.open(store_of());
   rig.seeds['x'] = "b";
   rig.seeds['y'] = "y";
@@ -375,7 +375,7 @@ TEST(PeerTrust, NeedsTheMembersName) {
 TEST(PeerTrust, NeedsTheRingsId) {
   EXPECT_FALSE(opens_to(hello_of('b', list_of("abc", kOtherRing))));
   EXPECT_FALSE(opens_to(without_id('b')));
-  EXPECT_FALSE(opens_to(std::nullopt)) << "an earlier release has no id";
+  EXPECT_FALSE(opens_to(std::nullopt)) << "a peer that refuses the hello shows no id";
 }
 
 TEST(PeerTrust, IsRefusedToAProcessThatKnowsItIsExcluded) {

@@ -81,14 +81,22 @@ TEST(MemberLink, PassesNoTrustOnToTheNextProcessAtTheAddress) {
 
 TEST(MemberLink, TakesAStatusOnlyFromTheProcessThatHasAnswered) {
   Rig rig(list_of("abc"));
-  EXPECT_TRUE(rig.node.on_status_reply(id('b'), hello_of('b').process()));
-  EXPECT_FALSE(rig.node.on_status_reply(id('b'), kOtherProcess));
+  EXPECT_TRUE(rig.node.is_open_to(id('b'), hello_of('b').process()));
+  EXPECT_FALSE(rig.node.is_open_to(id('b'), kOtherProcess));
+}
+
+TEST(MemberLink, StaysClosedToAPeerThatRefusesTheHello) {
+  Rig rig("b");
+  rig.start("b", std::nullopt);
+  rig.open(store_of());
+  EXPECT_FALSE(rig.node.is_open(id('b')));
+  EXPECT_TRUE(rig.node.notices().obstacle().text.ends_with(kOutdatedText));
 }
 
 TEST(MemberLink, ClosesBeforeAStoreOfAnotherRingIsUsed) {
   Rig rig("bc");
-  rig.start("b", std::nullopt);
-  rig.start("c", std::nullopt);
+  rig.start("b", hello_of('b'));
+  rig.start("c", hello_of('c'));
   rig.run();
   ASSERT_TRUE(rig.node.is_open(id('b')));
 

@@ -34,9 +34,6 @@ TEST(Hello, EveryTruncationIsRejected) {
 
 TEST(Hello, OnlyALaterFormatMayAppendFields) {
   Hello hello = sound_hello();
-  hello.format = kFirstHelloFormat;
-  EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));
-  hello.format = kHelloFormat;
   hello.profile.emplace();
   hello.trace.emplace();
   EXPECT_THAT(problem_of(encode(hello) + "x"), HasSubstr("length"));

@@ -94,7 +94,7 @@ class Rig {
     run();
   }
 
-  /// Replaces the process at the address. One without a hello runs an earlier release.
+  /// Replaces the process at the address. One without a hello refuses the handshake.
   void start(const std::string& address, std::optional<Hello> hello) {
     processes_[address] = std::move(hello);
     std::erase_if(links_, [&](const auto& one) { return one.second.address == address; });

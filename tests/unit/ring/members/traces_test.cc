@@ -128,13 +128,6 @@ TEST_F(StoreTraces, AMajorityThatHasSeenAnUnknownProcessProvesARollback) {
   EXPECT_TRUE(rig_.node.is_open(id('b')) && rig_.node.is_open(id('c')));
 }
 
-TEST_F(StoreTraces, AMemberOfAnEarlierReleaseDoesNotHoldUpARollback) {
-  Hello c = peer('c');
-  c.trace.reset();
-  start(peer('b', kUnknownMark), c);
-  EXPECT_TRUE(has_lost_data());
-}
-
 TEST_F(StoreTraces, AnOutvotedStoreWithAHistoryOfItsOwnKeepsItsData) {
   Hello b = copy_of_b();
   b.trace->seen.stamp = kUnknownMark;
