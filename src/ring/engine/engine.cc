@@ -261,7 +261,7 @@ std::vector<PeerView> Engine::peers() const {
     const NodeStatus* const status = node_.context.peers.status(id);
     views.push_back({.id = id,
                      .process = status == nullptr ? 0 : status->clock.origin,
-                     .protocol = peer.protocol,
+                     .is_upgraded = status != nullptr && !status->is_previous_release(),
                      .is_local = peer.is_local,
                      .is_stopped = node_.context.peers.is_stopped(id),
                      .is_usable = status != nullptr,

@@ -29,10 +29,10 @@ struct PeerView {
   /// Identifies the peer's process, and so changes when the peer restarts. It is 0 unless
   /// `is_usable`.
   std::uint32_t process = 0;
-  std::uint32_t protocol = 0;   // The highest version of the peer protocol that the peer offers.
+  bool is_upgraded = false;     // The peer is usable, and offers kPeerProtocol.
   bool is_local = false;        // The peer is in this node's datacenter.
   bool is_stopped = false;      // The peer's machine refuses connections.
-  bool is_usable = false;       // The peer is connected, and has this node's settings and protocol.
+  bool is_usable = false;       // The peer is connected, and this node can work with it.
   bool is_responsive = false;   // The peer is usable, can use its store, and answers in time.
   base::SteadyTime asked_at{};  // When this node last sent the peer a Status request.
 };

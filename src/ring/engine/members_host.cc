@@ -46,7 +46,6 @@ members::LocalFacts MembersHost::facts() const {
           .has_versions = is_versioned && (has_records || !state.complete.empty()),
           .is_solo = state.is_solo,
           .is_overdue = node_.context.is_overdue(),
-          .has_records = has_records,
           .profile = profile(),
           .has_data = !state.complete.empty(),
           .decisions = {.epoch = std::max(local.epoch(),

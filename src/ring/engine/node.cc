@@ -171,39 +171,34 @@ Compatibility Node::absorb_status(NodeId sender, const NodeStatus& status) {
 }
 
 void Node::extend_status(NodeId receiver, NodeStatus& status) {
-  protocol.extend(receiver, status);
+  protocol.extend(status);
   status.settings = context.settings_summary;
-  if (status.v4) {
-    bypass_watch.extend(*status.v4);
-  }
   if (status.log) {
     status.log->unreached = transport.unreached();
     status.log->ranges = logs.statuses();
   }
-  if (status.v4) {
-    status.v4->needs_purge = pressure.needs_purge();
-    status.v4->saved_synced = anti_entropy.saved_synced();
-    status.v4->mark = context.members.marks().saved();
-    status.v4->ranges = logs.v4_ranges();
-    status.v4->intact_outgoing = context.state.intact_outgoing();
+  if (!status.v4) {
+    return;
   }
-  if (status.v4 && context.peers.speaks(receiver, kEarlyCopyProtocol)) {
-    status.v6 = {.departure = departure.id(),
-                 .copies_for = early_copy.departure(),
-                 .stage = early_copy.stage(),
-                 .copied_segments = early_copy.progress().done,
-                 .store_bytes = context.state.figures().bytes,
-                 .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
-                 .is_only_behind = directory.is_only_behind(context.self()),
-                 .site_lags = own_site_lags(context, directory, logs),
-                 .orders_remote_writes = context.settings.options.orders_remote_writes};
-  }
-  if (status.v6 && context.peers.speaks(receiver, kTransferProtocol)) {
-    status.load = loads.status_for(receiver);
-    if (TransferStatus transfer_status = own_transfer_status(context, logs);
-        status.load || !transfer_status.transfers.empty() || !transfer_status.obstacle.empty()) {
-      status.transfer_status = std::move(transfer_status);
-    }
+  bypass_watch.extend(*status.v4);
+  status.v4->needs_purge = pressure.needs_purge();
+  status.v4->saved_synced = anti_entropy.saved_synced();
+  status.v4->mark = context.members.marks().saved();
+  status.v4->ranges = logs.v4_ranges();
+  status.v4->intact_outgoing = context.state.intact_outgoing();
+  status.v6 = {.departure = departure.id(),
+               .copies_for = early_copy.departure(),
+               .stage = early_copy.stage(),
+               .copied_segments = early_copy.progress().done,
+               .store_bytes = context.state.figures().bytes,
+               .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
+               .is_only_behind = directory.is_only_behind(context.self()),
+               .site_lags = own_site_lags(context, directory, logs),
+               .orders_remote_writes = context.settings.options.orders_remote_writes};
+  status.load = loads.status_for(receiver);
+  if (TransferStatus transfer_status = own_transfer_status(context, logs);
+      status.load || !transfer_status.transfers.empty() || !transfer_status.obstacle.empty()) {
+    status.transfer_status = std::move(transfer_status);
   }
 }
 

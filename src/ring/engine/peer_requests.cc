@@ -87,8 +87,8 @@ class PeerRequests final : public RequestHandler {
     serve_flush(node_.context, node_.routes, sender, request, std::move(respond));
   }
 
-  void serve(NodeId sender, Survey request, Respond<SurveyReply> respond) override {
-    node_.logs.serve(sender, std::move(request), std::move(respond));
+  void serve(NodeId /*sender*/, Survey request, Respond<SurveyReply> respond) override {
+    node_.logs.serve(std::move(request), std::move(respond));
   }
 
   void serve(NodeId /*sender*/, const Forward& request, Respond<ForwardReply> respond) override {

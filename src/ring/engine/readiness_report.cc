@@ -44,12 +44,7 @@ MemberFacts facts_of(const NodeContext& node, NodeId id, const Roster::Member& m
   facts.has_connected = peer->has_connected;
   facts.catch_up = catch_up_in(*status);
   if (status->log) {
-    // A node that lacks the protocol of the logs is in every list, whether it is reached or not.
-    std::ranges::copy_if(status->log->unreached, std::back_inserter(facts.unreached),
-                         [&node](NodeId other) {
-                           const NodeStatus* const known = node.peers.status(other);
-                           return known == nullptr || known->log_phase.has_value();
-                         });
+    facts.unreached = status->log->unreached;
   }
   return facts;
 }

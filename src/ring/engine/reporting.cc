@@ -521,7 +521,7 @@ Report report_of(const Node& node) {
       options.distribution == ring::Distribution::Vnode) {
     report.token_max = ring::largest_place(options.hash);
   }
-  report.protocol = node.directory.is_on() ? kLogProtocol : 1;
+  report.protocol = node.directory.is_on() ? 2 : 1;
   report.ranges = report_ranges(node.context, node.directory, node.logs);
   report.cluster_ranges = report_cluster_ranges(node.context, node.directory);
   return report;

@@ -67,9 +67,7 @@ void Follower::on_message(Heartbeat&& heartbeat) {
   context_.outbox.send(context_.id(), leader_status());
   if (stage_ != Stage::Joining && received_.sequence < heartbeat.sent) {
     has_gap_ = true;
-    const bool can_name =
-        context_.outbox.path_speaks(context_.group.members[leader_].id, kRelayProtocol);
-    gap_stream_ = can_name ? heartbeat.stream : 0;
+    gap_stream_ = heartbeat.stream;
   }
   // Ignore the heartbeat until the leader's log ends with an entry of the leader's own term. Before
   // that, an uncommitted entry that this follower must roll back could have a higher position (term
@@ -399,8 +397,7 @@ void Follower::send_receipts(const StoreOperation& work) {
     const Entry& entry = context_.journal.tail().at(done.position.sequence);
     const auto [coordinator, number] = entry.submission;
     if (entry.needs_other_datacenters && !entry.is_flush &&
-        context_.outbox.is_in_own_datacenter(coordinator) &&
-        context_.outbox.path_speaks(coordinator, kReceiptProtocol)) {
+        context_.outbox.is_in_own_datacenter(coordinator)) {
       context_.outbox.send(coordinator, Receipt{number, context_.id(), entry.replies});
     }
   }
@@ -462,8 +459,7 @@ bool Follower::must_stay_current() const {
     return false;
   }
   const Span& committed = heartbeat_->provenance->committed;
-  return (committed.name.ballot != context_.ballot || committed.last <= applied()) &&
-         context_.outbox.pauses_for_fetches(context_.group.members[leader_].id);
+  return committed.name.ballot != context_.ballot || committed.last <= applied();
 }
 
 void Follower::begin_applying() {

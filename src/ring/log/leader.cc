@@ -151,10 +151,7 @@ bool Leader::needs_round(const Submission& submission) const {
 /// coordinator has had time to resubmit the flush with that position.
 bool Leader::admit_next() {
   const auto is_late = [this](const Submission& submission) {
-    const Position& position = context_.hard_state().position;
-    return submission.is_flush &&
-           (submission.after != position ||
-            (!submission.requests.empty() && submission.requests != encode(position))) &&
+    return submission.is_flush && submission.after != context_.hard_state().position &&
            context_.tuning.has(Safeguard::FlushAtSeenPosition);
   };
   if (is_late(queued_.front())) {
@@ -421,9 +418,7 @@ void Leader::try_receipt(Waiter& waiter, const Confirmed& confirmed) {
   }
   KVF_CHECK(std::popcount(waiter.datacenters) == 2);
   waiter.owes_receipt = false;
-  if (context_.outbox.path_speaks(waiter.id.coordinator, kReceiptProtocol)) {
-    context_.outbox.send(waiter.id.coordinator, Receipt{waiter.id.number, context_.id()});
-  }
+  context_.outbox.send(waiter.id.coordinator, Receipt{waiter.id.number, context_.id()});
 }
 
 bool Leader::try_answer(Waiter& waiter, const Confirmed& confirmed) {

@@ -28,12 +28,6 @@ class Outbox {
   /// Heartbeats and votes use this, so that heavy traffic cannot delay them.
   virtual void send_ahead(NodeId to, const Message& message) { send(to, message); }
   virtual const Timeouts& timeouts() const = 0;
-  /// Returns whether the node `to`, and any node that currently relays messages to it, understand
-  /// that version of the peer protocol.
-  virtual bool path_speaks(NodeId /*to*/, std::uint32_t /*protocol*/) const { return false; }
-  /// Whether the node `leader` pauses new requests while a commit waits for a follower that is
-  /// fetching keys from it. Nodes do so from version 7 of the peer protocol on.
-  virtual bool pauses_for_fetches(NodeId /*leader*/) const { return false; }
   virtual bool is_in_own_datacenter(NodeId /*node*/) const { return false; }
   /// Sends `message` once to the node `relay`, which forwards it to `receivers` and may itself be a
   /// receiver. A receiver that the relay cannot reach is sent the message directly.

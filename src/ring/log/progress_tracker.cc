@@ -138,15 +138,7 @@ Sequence ProgressTracker::last_for_voter(MemberIndex index) const {
   const FollowerProgress& follower = followers_[index];
   const Sequence last = context_.journal.tail().last().sequence;
   const bool is_needed = follower.awaited > synced() || context_.now >= follower.heartbeat_at;
-  if (last == synced() || !is_needed) {
-    return synced();
-  }
-  // A follower older than version 4 of the peer protocol assumes that every entry that it receives
-  // is already on the leader's disk. If it got an entry before the leader's fsync had ended, it
-  // would acknowledge to its client a write that is only on its own disk.
-  const bool can_wait =
-      context_.outbox.path_speaks(context_.group.members[index].id, kUnsyncedEntryProtocol);
-  return can_wait ? last : synced();
+  return is_needed ? last : synced();
 }
 
 /// Whether the leader must send the follower a separate message to report that the leader's fsync
@@ -177,10 +169,7 @@ void ProgressTracker::add_synced(MemberIndex index, Append& append) {
   if (!has_unsynced && follower.unsynced == 0) {
     return;
   }
-  if (context_.outbox.path_speaks(context_.group.members[index].id, kUnsyncedEntryProtocol)) {
-    append.synced = synced();
-  }
-  KVF_CHECK(!has_unsynced || append.synced);
+  append.synced = synced();
   follower.unsynced = follower.sent > synced() ? follower.sent : Sequence();
   follower.awaits_sync = false;
 }
@@ -269,7 +258,7 @@ void ProgressTracker::send_heartbeat(MemberIndex index, Sequence last) {
   if (follower.stored < follower.sent) {
     heartbeat.sent = follower.sent;
     const Member& member = context_.group.members[index];
-    heartbeat.stream = context_.outbox.path_speaks(member.id, kRelayProtocol) ? follower.stream : 0;
+    heartbeat.stream = follower.stream;
     const auto site = std::ranges::find(sites_, member.datacenter, &SiteFeed::datacenter);
     if (site == sites_.end()) {
       context_.send(index, heartbeat);

@@ -84,7 +84,7 @@ OwnVerdict judge_own_store(std::span<const PeerFacts> peers, const OwnFacts& own
   // got its timestamp from a clone of the store, but a majority has seen the real store. Keep the
   // data, though, if some peer's store in turn lacks a timestamp that this node remembers of it,
   // because this node's store may then be the only right one.
-  verdict.must_recover |= witnesses > 0 && witnesses >= own.majority && !has_own_history;
+  verdict.must_recover |= witnesses >= own.majority && !has_own_history;
   return verdict;
 }
 

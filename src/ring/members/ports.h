@@ -33,7 +33,6 @@ struct LocalFacts {
   bool is_solo = false;
   /// Whether the time has run out for which a starting node waits for its peers' first handshakes.
   bool is_overdue = false;
-  bool has_records = false;
   /// The settings that the node reports in its handshake messages (Hellos). The fields
   /// `store_held_at` and `lists_receiver` are unset, because the members module fills them in.
   Profile profile{};

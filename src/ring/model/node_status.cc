@@ -6,17 +6,16 @@
 namespace kvferry::convergence {
 namespace {
 
-// A status cannot get new fields without breaking earlier releases, but every release ignores an
-// element of Status::incarnations whose node id it does not know. Each of the following ids belongs
-// to no real node, and its element carries one number in Stamp::time, or shows by its presence that
-// the sender supports a protocol.
+// A node ignores an element of Status::incarnations whose node id it does not know. Each of the
+// following ids belongs to no real node, and its element carries one number in Stamp::time.
 constexpr NodeId kLogPhaseId = 2;
 constexpr NodeId kItemLimitId = 3;
-constexpr NodeId kV4OfferId = 4;
-constexpr NodeId kFlushOfferId = 5;
-// An element with this id shows that the sender supports peer protocol 6. Its Stamp::time carries
-// NodeStatus::store_format, and its Stamp::origin carries NodeStatus::protocol.
-constexpr NodeId kFlushStampsOfferId = 6;
+// These two elements carry nothing, but release 0.8.0 expects them.
+constexpr NodeId kFirstOfferId = 4;
+constexpr NodeId kSecondOfferId = 5;
+// The element with this id carries NodeStatus::store_format, and NodeStatus::protocol in its
+// Stamp::origin.
+constexpr NodeId kStoreFormatId = 6;
 // A status has one element with this id for each flushed database. Stamp::origin is the database's
 // number, and Stamp::time is the time of its last FLUSHDB.
 constexpr NodeId kFlushStampId = 7;
@@ -25,30 +24,37 @@ constexpr NodeId kFlushStampId = 7;
 constexpr NodeId kSettingsId = 8;
 constexpr NodeId kSaveTimeId = 9;  // The element is absent if the time is 0.
 
-/// A node that has switched to replicated logs flips this bit of the settings hash that it sends. A
-/// node that speaks only protocol 1 then sees different settings, and stops working with the
-/// sender.
+/// A node that has switched to replicated logs flips this bit of the settings hash that it sends.
 constexpr std::uint64_t kSwitchedBit = 1;
 
-std::optional<std::uint64_t> take_number(std::vector<Incarnation>& incarnations, NodeId id) {
-  const auto found = std::ranges::find(incarnations, id, &Incarnation::node);
-  if (found == incarnations.end()) {
-    return std::nullopt;
+/// Moves the fact that `element` carries into `status`. Returns false for a real incarnation.
+bool take_fact(NodeStatus& status, const Incarnation& element) {
+  const std::uint64_t number = element.stamp.time;
+  switch (element.node) {
+    case kLogPhaseId:
+      status.log_phase =
+          static_cast<LogPhase>(std::min(number, static_cast<std::uint64_t>(LogPhase::On)));
+      break;
+    case kItemLimitId:
+      status.item_bytes_max = number;
+      break;
+    case kStoreFormatId:
+      status.store_format = number;
+      status.protocol = element.stamp.origin;
+      break;
+    case kFlushStampId:
+      status.flushes.push_back({.database = element.stamp.origin, .time = number});
+      break;
+    case kSettingsId:
+      status.settings = {static_cast<std::uint16_t>(number >> 1U), (number & 1U) != 0};
+      break;
+    case kSaveTimeId:
+      status.save_time_ms = static_cast<std::uint32_t>(number);
+      break;
+    default:
+      return element.node == kFirstOfferId || element.node == kSecondOfferId;
   }
-  const std::uint64_t number = found->stamp.time;
-  incarnations.erase(found);
-  return number;
-}
-
-std::vector<FlushStamp> take_flush_stamps(std::vector<Incarnation>& incarnations) {
-  std::vector<FlushStamp> stamps;
-  std::erase_if(incarnations, [&stamps](const Incarnation& one) {
-    if (one.node == kFlushStampId) {
-      stamps.push_back({.database = one.stamp.origin, .time = one.stamp.time});
-    }
-    return one.node == kFlushStampId;
-  });
-  return stamps;
+  return true;
 }
 
 }  // namespace
@@ -78,22 +84,14 @@ Status to_wire(NodeStatus status) {
     wire.transfer_status = wire.v6 ? std::move(status.transfer_status) : std::nullopt;
     wire.load = wire.transfer_status ? status.load : std::nullopt;
   }
-  if (status.offers_v4) {
-    wire.incarnations.insert(wire.incarnations.begin(), {.node = kV4OfferId});
-  }
-  if (status.offers_flush) {
-    wire.incarnations.insert(wire.incarnations.begin(), {.node = kFlushOfferId});
-  }
-  if (status.flushes) {
-    wire.incarnations.push_back(
-        {.node = kFlushStampsOfferId, .stamp = {status.store_format, status.protocol}});
-    for (const auto& [database, time] : *status.flushes) {
-      wire.incarnations.push_back({.node = kFlushStampId, .stamp = {time, database}});
-    }
-  }
-  if (status.item_bytes_max) {
-    wire.incarnations.insert(wire.incarnations.begin(),
-                             {.node = kItemLimitId, .stamp = {.time = *status.item_bytes_max}});
+  wire.incarnations.insert(wire.incarnations.begin(),
+                           {{.node = kItemLimitId, .stamp = {.time = status.item_bytes_max}},
+                            {.node = kSecondOfferId},
+                            {.node = kFirstOfferId}});
+  wire.incarnations.push_back(
+      {.node = kStoreFormatId, .stamp = {status.store_format, status.protocol}});
+  for (const auto& [database, time] : status.flushes) {
+    wire.incarnations.push_back({.node = kFlushStampId, .stamp = {time, database}});
   }
   if (const std::optional<SettingsSummary>& settings = status.settings) {
     const std::uint64_t number =
@@ -103,10 +101,8 @@ Status to_wire(NodeStatus status) {
   if (status.save_time_ms != 0) {
     wire.incarnations.push_back({.node = kSaveTimeId, .stamp = {.time = status.save_time_ms}});
   }
-  if (status.log_phase) {
-    wire.incarnations.push_back(
-        {.node = kLogPhaseId, .stamp = {.time = static_cast<std::uint64_t>(*status.log_phase)}});
-  }
+  wire.incarnations.push_back(
+      {.node = kLogPhaseId, .stamp = {.time = static_cast<std::uint64_t>(status.log_phase)}});
   return wire;
 }
 
@@ -128,25 +124,8 @@ NodeStatus from_wire(Status wire) {
                     .v6 = wire.v6,
                     .transfer_status = std::move(wire.transfer_status),
                     .load = wire.load};
-  status.offers_v4 = take_number(status.incarnations, kV4OfferId).has_value();
-  status.offers_flush = take_number(status.incarnations, kFlushOfferId).has_value();
-  const auto offer =
-      std::ranges::find(status.incarnations, kFlushStampsOfferId, &Incarnation::node);
-  status.protocol = offer == status.incarnations.end() ? 0 : offer->stamp.origin;
-  if (const auto format = take_number(status.incarnations, kFlushStampsOfferId)) {
-    status.store_format = *format;
-    status.flushes = take_flush_stamps(status.incarnations);
-  }
-  status.item_bytes_max = take_number(status.incarnations, kItemLimitId);
-  status.save_time_ms =
-      static_cast<std::uint32_t>(take_number(status.incarnations, kSaveTimeId).value_or(0));
-  if (const std::optional<std::uint64_t> number = take_number(status.incarnations, kSettingsId)) {
-    status.settings = {static_cast<std::uint16_t>(*number >> 1U), (*number & 1U) != 0};
-  }
-  if (const std::optional<std::uint64_t> phase = take_number(status.incarnations, kLogPhaseId)) {
-    status.log_phase =
-        static_cast<LogPhase>(std::min(*phase, static_cast<std::uint64_t>(LogPhase::On)));
-  }
+  std::erase_if(status.incarnations,
+                [&status](const Incarnation& one) { return take_fact(status, one); });
   status.rules_hash = wire.rules_hash ^ (status.has_switched() ? kSwitchedBit : 0);
   return status;
 }

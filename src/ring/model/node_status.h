@@ -1,9 +1,8 @@
 // NodeStatus: what a node reports about itself to its peers. On the wire it is a Status
 // (messages.h).
 //
-// A node that speaks only peer protocol 1 rejects a Status with additional fields. Facts that later
-// releases have added therefore travel in existing fields that otherwise mean something else. Only
-// to_wire() and from_wire() know which fields those are.
+// Some facts have no field of their own in a Status, and travel in fields that otherwise mean
+// something else. Only to_wire() and from_wire() know which fields those are.
 //
 // Threads: The values and functions have no shared state, so any thread may use them.
 #pragma once
@@ -15,6 +14,10 @@
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
+
+/// The version of the peer protocol that this release offers. FORMATS.md says what it adds to that
+/// of the previous release.
+inline constexpr std::uint32_t kPeerProtocol = 8;
 
 /// Returns the hash that represents a store's serialization format (StoreOpening::format) in a
 /// status message. The hash is never 0.
@@ -54,52 +57,35 @@ struct NodeStatus {
   bool is_stopping = false;
   bool is_full = false;  // The sender's store refuses writes, because it is full or read-only.
   std::uint64_t records = 0;
-  /// The size limit of one item in the sender's store, or 0 if there is no relevant limit. Release
-  /// 0.3.0 and earlier releases do not send it.
-  std::optional<std::uint64_t> item_bytes_max{};
+  /// The size limit of one item in the sender's store, or 0 if there is no relevant limit.
+  std::uint64_t item_bytes_max = 0;
   /// How long a write to the sender's store takes (Timeouts::reported_save_time()).
   std::uint32_t save_time_ms = 0;
-  /// A summary of the sender's configuration. Release 0.7.0 and earlier releases do not send it.
+  /// A summary of the sender's configuration.
   std::optional<SettingsSummary> settings{};
   /// The state that the sender keeps about itself in its store. `state.roster` (the known members)
   /// is left empty if the receiver has already reported the same `members_hash` as the sender.
   /// `state.ceiling` is an upper bound on the Paxos ballots that the sender has promised.
   NodeState state{};
   std::vector<Incarnation> incarnations{};
-  /// How far the sender has switched to replicated logs. It is unset if the sender does not speak
-  /// peer protocol 2, which introduces the logs.
-  std::optional<LogPhase> log_phase{};
-  /// The state of the sender's replicated logs. It is sent only to a node whose own status has had
-  /// a `log_phase`.
-  std::optional<LogStatus> log{};
-  bool offers_v4 = false;  // The sender speaks peer protocol 4.
-  /// The sender speaks peer protocol 5, in which a flush of all databases is committed through a
-  /// replicated log.
-  bool offers_flush = false;
-  /// The hash of the serialization format of the sender's store (format_number()). It is 0 if the
-  /// sender does not speak peer protocol 7.
+  LogPhase log_phase = LogPhase::Off;  // How far the sender has switched to replicated logs.
+  /// The hash of the serialization format of the sender's store (format_number()).
   std::uint64_t store_format = 0;
-  /// The sender's version of the peer protocol if that is 8 or later, and otherwise 0.
-  std::uint32_t protocol = 0;
-  /// The last FLUSHDB that the sender has applied to each database. It is unset if the sender does
-  /// not speak peer protocol 6.
-  std::optional<std::vector<FlushStamp>> flushes{};
-  /// The fields of peer protocol 4. They are sent only together with `log`, and only to a node that
-  /// speaks protocol 4. Their absence therefore does not show that the sender lacks that protocol.
+  std::uint32_t protocol = 0;  // The sender's kPeerProtocol. Release 0.8.0 sends 0.
+  /// The last FLUSHDB that the sender has applied to each database.
+  std::vector<FlushStamp> flushes{};
+  // The sender omits the remaining parts until it has a status from the receiver, so an absent part
+  // means "not known yet". Each part is sent only together with the one before it.
+  std::optional<LogStatus> log{};
   std::optional<StatusV4Fields> v4{};
-  /// The fields of peer protocol 6. They are sent only together with `v4`.
   std::optional<StatusV6Fields> v6{};
-  /// The sender's transfers of large values. They are sent only together with `v6`.
   std::optional<TransferStatus> transfer_status{};
-  /// How busy and how full the sender is. This is sent only together with `transfer_status`.
   std::optional<LoadStatus> load{};
-
   /// Whether the sender does not offer peer protocol 7, and so cannot share a ring with this node.
   bool is_outdated() const noexcept { return store_format == 0; }
+  bool is_previous_release() const noexcept { return protocol < kPeerProtocol; }
+  bool has_switched() const noexcept { return log_phase != LogPhase::Off; }
   Doubt doubt() const noexcept { return v4 ? v4->doubt : Doubt{}; }
-  /// Whether the sender has begun to switch to replicated logs, after which it refuses to work with
-  /// nodes that speak only peer protocol 1.
-  bool has_switched() const noexcept { return log_phase.value_or(LogPhase::Off) != LogPhase::Off; }
 };
 
 Status to_wire(NodeStatus status);

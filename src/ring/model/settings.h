@@ -150,47 +150,6 @@ struct LogTuning {
   std::size_t unanswered_max = 10'000;
 };
 
-/// Peer protocol 1 orders the writes of each key separately. Protocol 2 adds a replicated log for
-/// each range of keys.
-inline constexpr std::uint32_t kLogProtocol = 2;
-/// Peer protocol 3 adds the Hello message, the ring's id and the agreed list of members. It orders
-/// writes as protocol 2 does.
-inline constexpr std::uint32_t kListProtocol = 3;
-/// Peer protocol 4 adds the StatusV4Fields of messages.h, with which a majority can detect that one
-/// member's store was restored from a snapshot or has diverged.
-inline constexpr std::uint32_t kForkCheckProtocol = 4;
-/// From peer protocol 4 on, a leader sends entries to its followers while its own fsync still runs.
-inline constexpr std::uint32_t kUnsyncedEntryProtocol = 4;
-/// From peer protocol 4 on, a leader can answer a blocking pop that has found nothing without
-/// appending a log entry.
-inline constexpr std::uint32_t kAnswerWithoutEntryProtocol = 4;
-/// Peer protocol 5 lets a FLUSHALL be an entry of a replicated log, which is carried out only once
-/// it is committed. It also lets a ring of caches restart empty instead of waiting for an
-/// unreachable member (a cold start).
-inline constexpr std::uint32_t kFlushProtocol = 5;
-/// Peer protocol 6 lets a FLUSHDB be an entry of a replicated log. The nodes record the time of
-/// each database's last FLUSHDB, and treat older keys as absent (flush_stamps.h).
-inline constexpr std::uint32_t kFlushStampsProtocol = 6;
-/// From peer protocol 6 on, a node that will gain keys in a planned change of members copies those
-/// keys before the change takes effect.
-inline constexpr std::uint32_t kEarlyCopyProtocol = 6;
-/// From peer protocol 6 on, a leader sends each entry to only one replica of another datacenter,
-/// which relays the entry to the other replicas there.
-inline constexpr std::uint32_t kRelayProtocol = 6;
-/// From peer protocol 6 on, a replica acknowledges an entry directly to the node in its own
-/// datacenter whose client waits for that entry.
-inline constexpr std::uint32_t kReceiptProtocol = 6;
-/// Peer protocol 7 extends the transfer of a large value in pieces: the source reports the value's
-/// size and the progress, and the receiver can free the source's snapshot of the value.
-inline constexpr std::uint32_t kTransferProtocol = 7;
-/// From peer protocol 8 on, a scrub also compares expiry times and each key's KeyMetadata.
-inline constexpr std::uint32_t kMetadataProtocol = 8;
-/// From peer protocol 8 on, a node runs FUNCTION commands for a peer whose store is down.
-inline constexpr std::uint32_t kDelegationProtocol = 8;
-/// From peer protocol 8 on, a node reports which of its clients' requests need a single range.
-inline constexpr std::uint32_t kSplitSurveyProtocol = 8;
-inline constexpr std::uint32_t kLatestProtocol = kMetadataProtocol;
-
 struct Settings {
   ring::ConvergenceOptions options{};
   ClientPorts client_ports{};
@@ -233,8 +192,6 @@ struct Settings {
   /// Anti-entropy groups the keys into 2^segment_bits segments by hash. The value must be a
   /// multiple of 4.
   unsigned segment_bits = kSegmentBits;
-  /// The highest version of the peer protocol that the node offers.
-  std::uint32_t protocol = kLatestProtocol;
   LogTuning log{};
   /// The node never reports that it can switch to logs, so its ring keeps ordering each key with
   /// Paxos. The simulation tests that path's safety rules in such rings.

@@ -209,7 +209,7 @@ void ScriptExchange::execute(std::string command, OperationHandler done) {
   if (!catalog_.may_use_servers) {
     std::vector<NodeId> peers;
     for (const PeerView& peer : engine_.peers()) {
-      if (peer.is_local && peer.is_responsive && peer.protocol >= kDelegationProtocol) {
+      if (peer.is_local && peer.is_responsive && peer.is_upgraded) {
         peers.push_back(peer.id);
       }
     }

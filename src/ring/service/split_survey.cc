@@ -5,6 +5,7 @@
 
 #include "ring/engine/state/join.h"
 #include "ring/model/codec.h"
+#include "ring/model/node_status.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -33,7 +34,7 @@ void SplitSurvey::refresh(base::Callback<void()> done) {
   environment_.after(kSplitSurveyTimeout, end);
   const auto join = Join::start([end](bool /*is_done*/) { end(); });
   for (const PeerView& peer : engine_.peers()) {
-    if (!peer.is_usable || peer.protocol < kSplitSurveyProtocol) {
+    if (!peer.is_upgraded) {
       continue;
     }
     Network::ReplyHandler on_reply =
@@ -43,7 +44,7 @@ void SplitSurvey::refresh(base::Callback<void()> done) {
           }
           step(true);
         };
-    if (!network_.send(peer.id, kSplitSurveyType, encode(kSplitSurveyProtocol), kSplitReplyTimeout,
+    if (!network_.send(peer.id, kSplitSurveyType, encode(kPeerProtocol), kSplitReplyTimeout,
                        on_reply)) {
       on_reply(std::nullopt);
     }

@@ -97,11 +97,9 @@ void profile_ring(NodeContext& node, const LogDirectory& directory, const Protoc
                             step(true);
                           });
     };
-    if (node.peers.speaks(id, kListProtocol) && node.peers.is_responsive(id)) {
+    if (node.peers.is_responsive(id)) {
       probe(0, ring->takes_pieces);
       probe(kStreamEncoding, ring->takes_streams);
-    } else if (node.peers.is_responsive(id)) {
-      ring->takes_pieces = ring->takes_streams = false;
     }
   }
   join->close();

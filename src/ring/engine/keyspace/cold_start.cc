@@ -36,8 +36,7 @@ std::vector<NodeId> ColdStart::find_starters() const {
   // A ring of caches that cannot recover without an absent member resumes serving by flushing all
   // its keys. That is allowed only if the ring has a single range in a single datacenter, because
   // the flush would otherwise also erase healthy ranges and datacenters.
-  if (!is_blocked() || !node_.layout().is_one_group() || node_.members.is_excluded() ||
-      !node_.peers.all_speak(kFlushProtocol)) {
+  if (!is_blocked() || !node_.layout().is_one_group() || node_.members.is_excluded()) {
     return {};
   }
   const Range& range = node_.layout().ranges().front();

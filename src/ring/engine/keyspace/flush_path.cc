@@ -136,16 +136,12 @@ class RingFlush final : public ClientRequest {
   }
 
   /// Whether FLUSHDB can go through the log, as a timestamp before which the database's keys count
-  /// as deleted. All members must support such timestamps, because an absent member of an earlier
-  /// release would ignore the timestamp and keep its keys. A majority, including the leader, must
-  /// also have loaded the index of key versions into memory. A replica cannot erase the keys until
-  /// it has loaded that index, and the log would stall meanwhile.
+  /// as deleted. The ring must have a list of members, because a node without one may not have met
+  /// its ring yet. A majority, including the leader, must also have loaded the index of key
+  /// versions into memory. A replica cannot erase the keys until it has loaded that index, and the
+  /// log would stall meanwhile.
   bool can_apply_stamp() const {
-    const auto offers_stamps = [this](NodeId id) {
-      return node_.peers.speaks(id, kFlushStampsProtocol);
-    };
-    if (!node_.members.list().exists() ||
-        !std::ranges::all_of(node_.roster.others(), offers_stamps)) {
+    if (!node_.members.list().exists()) {
       return false;
     }
     const NodeId leader =
@@ -168,8 +164,7 @@ class RingFlush final : public ClientRequest {
              is_first && std::ranges::any_of(node_.buckets.all(), &ring::BucketType::replicas_max),
          .can_apply_stamp = has_one_log && can_apply_stamp(),
          .has_range_of_caches = std::ranges::any_of(node_.layout().ranges(), is_of_caches),
-         .has_one_log = has_one_log,
-         .has_earlier_release = !node_.peers.all_speak(kFlushProtocol)});
+         .has_one_log = has_one_log});
   }
 
   /// Asks the members whether their stores allow a flush, and continues with the FlushStrategy that
@@ -292,10 +287,8 @@ class RingFlush final : public ClientRequest {
   /// flight would have an unknown outcome.
   void hold_requests() {
     enter(FlushStage::Holding);
-    std::vector<NodeId> able = members_;
-    std::erase_if(able, [this](NodeId id) { return !node_.peers.speaks(id, kListProtocol); });
     poll_members(
-        node_, able, {.holds_requests = true}, [](const FlushReplies&) { return true; },
+        node_, members_, {.holds_requests = true}, [](const FlushReplies&) { return true; },
         [this, self = shared_from_this()](const FlushReplies&) {
           // This FLUSHDB is about to empty the whole stores, because no other database had keys.
           // Check that again, since another database may have received a key in the meantime.

@@ -22,14 +22,12 @@ struct FlushFacts {
   /// The database may have keys without a version. A FLUSHDB through the log removes the keys whose
   /// versions are older than its own timestamp, and cannot tell that of such a key.
   bool has_unversioned_keys = false;
-  /// A FLUSHDB can go through the replicated log: all members support kFlushStampsProtocol, and a
-  /// majority, including the log's leader, has reported that it is ready to erase a database's
-  /// keys.
+  /// A FLUSHDB can go through the replicated log: the ring has a list of members, and a majority,
+  /// including the log's leader, has reported that it is ready to erase a database's keys.
   bool can_apply_stamp = true;
   /// For some range, every replica's store is a cache (`memory` or memcached).
   bool has_range_of_caches = false;
   bool has_one_log = true;  // One log orders all keys, and its leader can answer this node.
-  bool has_earlier_release = false;  // Some member runs a release that lacks kFlushProtocol.
 };
 
 enum class FlushStrategy : std::uint8_t {
@@ -51,7 +49,7 @@ constexpr FlushStrategy choose_flush_strategy(const FlushFacts& facts) noexcept 
   if (facts.spares_databases && (facts.has_unversioned_keys || !facts.can_apply_stamp)) {
     return FlushStrategy::Walk;
   }
-  return facts.has_one_log && !facts.has_earlier_release ? FlushStrategy::Log : FlushStrategy::Walk;
+  return facts.has_one_log ? FlushStrategy::Log : FlushStrategy::Walk;
 }
 
 }  // namespace kvferry::convergence

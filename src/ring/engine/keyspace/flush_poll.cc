@@ -91,19 +91,14 @@ void serve_flush(NodeContext& node, Routes& routes, NodeId sender, const Flush& 
                   respond = std::move(respond)](FlushRefusals&& refusals) mutable {
     if (epoch.is_zero()) {
       const bool is_known = refusals.outcome == StoreOutcome::Done;
-      const NodeStatus* const status = node.peers.status(sender);
-      FlushReply reply;
-      if (sender == node.self() || (status != nullptr && status->offers_flush)) {
-        reply.databases = std::exchange(refusals.databases, {});
-      }
-      if (reply.databases && node.peers.speaks(sender, kFlushStampsProtocol)) {
-        reply.health = {.is_failing = refusals.is_failing, .is_indexed = node.records.is_valid()};
-      }
+      FlushReply reply{.databases = std::exchange(refusals.databases, {}),
+                       .health = FlushHealth{.is_failing = refusals.is_failing,
+                                             .is_indexed = node.records.is_valid()}};
       reply.refusals = std::move(refusals);
       respond(is_known ? &reply : nullptr);
     } else if (!refusals.any.empty()) {
       // This store forbids flushes, so refuse. A sender normally finds that out with a trial Flush
-      // message, but a sender of an earlier release sends no trial.
+      // message, but it sends no trial when it repeats a flush that this node has missed.
       respond(nullptr);
     } else {
       node.state.flush(epoch, sender, [finish = std::move(respond)](bool is_done) mutable {

@@ -130,11 +130,8 @@ class RingWalk final : public std::enable_shared_from_this<RingWalk> {
     const WalkPosition& at = plan_.position();
     candidates_ = plan_.range().owners;
     std::erase_if(candidates_, [&](const Owner& owner) {
-      if (!node_.peers.is_responsive(owner.id)) {
-        return true;
-      }
-      const bool lacks_protocol = owner.id != node_.self() && !node_.peers.at(owner.id).offers_logs;
-      return lacks_protocol || (owner.rack != at.home_rack && needs_every_rack());
+      return !node_.peers.is_responsive(owner.id) ||
+             (owner.rack != at.home_rack && needs_every_rack());
     });
     // In a ring without replicated logs, a key may exist on one replica only. So a flush that
     // deletes key by key lists the racks in turn. If the current rack's replica is responsive, the

@@ -134,7 +134,7 @@ void Batch::prepare_anew() {
       {.ballot = ballot_.version.stamp,
        .keys = keys_,
        .wants_digests = wants_digests_,
-       .wants_metadata = wants_digests_ && node_.peers.all_speak(kMetadataProtocol)},
+       .wants_metadata = wants_digests_ && !node_.peers.has_previous_release()},
       [self = shared_from_this()](Prepared&& prepared) { self->on_prepared(std::move(prepared)); });
 }
 

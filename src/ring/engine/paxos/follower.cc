@@ -131,9 +131,8 @@ class PaxosFollower::ReadOperation : public std::enable_shared_from_this<ReadOpe
           acceptor_.vote(request_.keys, admission, generation_, true, node_.state.get().horizon);
       reply.keys = std::move(found.keys);
       // If this node suspects that its stored value is wrong, flag the reply, so that the
-      // coordinator prefers another replica's value. Do so only if all members speak peer protocol
-      // 4, because earlier releases cannot decode the flag.
-      if (node_.peers.defers(request_.keys.front()) && node_.state.get().v4) {
+      // coordinator prefers another replica's value.
+      if (node_.peers.defers(request_.keys.front())) {
         reply.defers = true;
       }
     } else if (found.outcome != StoreOutcome::Rejected) {

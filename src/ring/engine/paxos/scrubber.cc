@@ -243,9 +243,9 @@ void Scrubber::compare(const std::vector<std::string>& keys, const std::vector<K
       questions[owner.id].second.push_back(own[i]);
     }
   }
-  // Any replica may lead the repair, and one of an earlier release would not see such a difference.
+  // Any replica may lead the repair, and one of release 0.8.0 would not see such a difference.
   const std::optional<bool> wants_metadata =
-      node_.peers.all_speak(kMetadataProtocol) ? std::optional(true) : std::nullopt;
+      node_.peers.has_previous_release() ? std::nullopt : std::optional(true);
   for (auto& [peer, question] : questions) {
     question.first.wants_metadata = wants_metadata;
     node_.messenger.call(

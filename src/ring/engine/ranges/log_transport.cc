@@ -33,22 +33,6 @@ bool is_data(const log::Message& message) {
          std::holds_alternative<log::Withdrawal>(message);
 }
 
-bool needs_v4(const log::Message& message) {
-  if (const auto* const append = std::get_if<log::Append>(&message)) {
-    return append->synced.has_value();
-  }
-  if (const auto* const shortened = std::get_if<log::ShortAppend>(&message)) {
-    return shortened->append.synced.has_value();
-  }
-  const auto* const answer = std::get_if<log::Answer>(&message);
-  return answer != nullptr && answer->kind >= log::Answer::Kind::StoreLost;
-}
-
-bool offers_v4(const NodeContext& node, NodeId id) {
-  const Peer* const peer = node.peers.find(id);
-  return peer != nullptr && peer->offers_v4;
-}
-
 bool has_sound_content(const log::Submission& submission) {
   if (submission.is_flush) {
     return !submission.is_read && !submission.is_compound && !submission.has_watched_keys;
@@ -75,29 +59,6 @@ bool has_sound_content(const log::Append& append) {
 
 bool has_sound_content(const auto& /*message*/) {
   return true;
-}
-
-/// Returns a copy of `message` without its `provenance` field, which releases before protocol
-/// version 4 cannot parse. Returns nothing if this type of message has no such field.
-std::optional<log::Message> without_provenance(const log::Message& message) {
-  return std::visit(
-      []<typename Body>(const Body& body) -> std::optional<log::Message> {
-        if constexpr (requires { body.provenance; }) {
-          Body plain = body;
-          plain.provenance.reset();
-          return plain;
-        }
-        return std::nullopt;
-      },
-      message);
-}
-
-/// Whether peer `id` is known to lack version 4 of the protocol between nodes. A peer that has sent
-/// no status message is assumed to support that version, because the ring begins to use it only
-/// once all members do.
-bool lacks_v4(const NodeContext& node, NodeId id) {
-  const Peer* const peer = node.peers.find(id);
-  return peer != nullptr && !peer->offers_v4 && peer->status.has_value();
 }
 
 }  // namespace
@@ -152,16 +113,6 @@ bool LogTransport::is_reachable() const {
          });
 }
 
-bool LogTransport::path_speaks(NodeId to, std::uint32_t protocol) const {
-  // Support for protocol version 4 counts only while the link on which the peer offered it is up,
-  // because the peer may come back with an older release.
-  const auto speaks = [&](NodeId id) {
-    return protocol == kForkCheckProtocol ? offers_v4(node_, id) : node_.peers.speaks(id, protocol);
-  };
-  return node_.settings.protocol >= protocol &&
-         (to == node_.self() || (speaks(to) && speaks(next_hop(to))));
-}
-
 bool LogTransport::reaches(NodeId relay, NodeId to) const {
   const NodeStatus* const status = node_.peers.status(relay);
   return status != nullptr && status->log && std::ranges::count(status->log->unreached, to) == 0;
@@ -193,17 +144,9 @@ void LogTransport::send(const Stamp& ballot, NodeId to, const log::Message& mess
     return;
   }
   const NodeId hop = next_hop(to);
-  // Drop a message that needs protocol version 4 if the receiver or the relay runs an earlier
-  // release, which would report the message as malformed.
-  if (needs_v4(message) && !(offers_v4(node_, to) && offers_v4(node_, hop))) {
-    return;
-  }
   node_.status_schedule.watch(hop);
   header.suspects_link = hop != to && !is_prompt(to);
-  const std::optional<log::Message> plain =
-      lacks_v4(node_, hop) || (hop != to && lacks_v4(node_, to)) ? without_provenance(message)
-                                                                 : std::nullopt;
-  encode_frame(header, plain ? *plain : message);
+  encode_frame(header, message);
   const auto* const submission = std::get_if<log::Submission>(&message);
   if ((hop == 0 || !node_.network.post(hop, channel, bytes_)) && submission != nullptr) {
     send(ballot, node_.self(),
@@ -231,12 +174,12 @@ void LogTransport::send_through(const Stamp& ballot, NodeId relay,
   // receiver its own copy of the message would congest the link further.
   constexpr int kLateIntervalsMax = 3;
   const base::SteadyTime now = node_.environment.now();
-  const bool can_relay = node_.peers.speaks(relay, kRelayProtocol) && node_.peers.is_up(relay) &&
-                         now - node_.peers.find(relay)->asked_at.value_or(now) <=
-                             node_.settings.status_interval * kLateIntervalsMax;
+  const bool can_relay =
+      node_.peers.is_up(relay) && now - node_.peers.find(relay)->asked_at.value_or(now) <=
+                                      node_.settings.status_interval * kLateIntervalsMax;
   LogHeader header{.sender = node_.self(), .ballot = ballot};
   for (const NodeId to : receivers) {
-    if (!can_relay || !reaches(relay, to) || !node_.peers.speaks(to, kRelayProtocol)) {
+    if (!can_relay || !reaches(relay, to)) {
       send(ballot, to, message);
     } else if (header.receiver == 0) {
       header.receiver = to;
@@ -403,15 +346,11 @@ void LogTransport::keep_ticking() {
   }
 }
 
-/// This skips a peer if that peer or the relay to it runs an earlier release, which would report
-/// the message as malformed.
 void LogTransport::announce_busy(std::size_t bytes) {
   const std::optional<base::Millis> pause = node_.timeouts.review(bytes, node_.environment.now());
   for (const NodeId id : pause ? node_.roster.others() : std::span<const NodeId>()) {
-    if (node_.peers.speaks(id, kListProtocol) && node_.peers.speaks(next_hop(id), kListProtocol)) {
-      send({}, id, log::Busy{static_cast<std::uint32_t>(pause.value_or(base::Millis(0)).count())},
-           Channel::Control);
-    }
+    send({}, id, log::Busy{static_cast<std::uint32_t>(pause.value_or(base::Millis(0)).count())},
+         Channel::Control);
   }
 }
 

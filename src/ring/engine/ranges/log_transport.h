@@ -71,9 +71,6 @@ class LogTransport {
   /// log messages only over connections that it has opened itself, so without one no leader can
   /// answer this node.
   bool is_reachable() const;
-  /// Whether this node, `to` and any relay between them all support version `protocol` of the
-  /// replication protocol.
-  bool path_speaks(NodeId to, std::uint32_t protocol) const;
 
  private:
   bool is_prompt(NodeId id) const;

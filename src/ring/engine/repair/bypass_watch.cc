@@ -18,9 +18,9 @@ bool BypassWatch::must_be_told(NodeId partner) const {
     return false;
   }
   // `partner` has run without `convergence: on`, and must be told so until it acknowledges the
-  // report. If its release lacks protocol version 4, it cannot receive the report, so give up.
+  // report.
   const NodeStatus* const status = node_.peers.status(partner);
-  return status == nullptr || (status->offers_v4 && !(status->v4 && status->v4->knows_of_bypass));
+  return status == nullptr || !status->v4 || !status->v4->knows_of_bypass;
 }
 
 bool BypassWatch::is_named_by(NodeId partner) const {
@@ -33,8 +33,7 @@ void BypassWatch::step() {
   // A member that runs without `convergence: on` writes keys without versions. That is legitimate,
   // and is not reported, until all members have switched the setting on.
   const NodeState& state = node_.state.get();
-  if (!node_.state.is_ready() || state.phase < Phase::Enforced || state.is_solo ||
-      node_.settings.protocol < kForkCheckProtocol) {
+  if (!node_.state.is_ready() || state.phase < Phase::Enforced || state.is_solo) {
     return;
   }
   std::vector<NodeId> bypassers;

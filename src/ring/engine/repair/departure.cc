@@ -150,8 +150,7 @@ bool Departure::follow(NodeId heir) {
     return false;
   }
   if (!status->v6 || status->v6->copies_for != id_) {
-    // A node of an earlier release copies the keys only after the change, so do not wait for it.
-    return !node_.peers.speaks(heir, kEarlyCopyProtocol);
+    return false;
   }
   const StatusV6Fields& v6 = *status->v6;
   if (v6.stage == EarlyCopyStage::LacksRoom && !is_forced_) {

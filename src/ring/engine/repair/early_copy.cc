@@ -37,8 +37,8 @@ constexpr bool is_valid_transition(EarlyCopyStage from, EarlyCopyStage to) {
 /// that has belonged to a member may hold writes that the ring needs, so such a store is left
 /// unchanged.
 bool EarlyCopy::is_newcomer() const {
-  return node_.settings.protocol >= kEarlyCopyProtocol && node_.roster.has_left() &&
-         node_.members.role() == members::Role::Outside && !node_.state.is_borrowed() &&
+  return node_.roster.has_left() && node_.members.role() == members::Role::Outside &&
+         !node_.state.is_borrowed() &&
          (node_.members.state().held_address.empty() ||
           node_.incoming.contains(node_.state.get().outgoing));
 }
@@ -159,8 +159,7 @@ NodeId EarlyCopy::find_source(const Range& range) const {
   const auto source = std::ranges::find_if(range.owners, [&](const Owner& owner) {
     const NodeStatus* const status = node_.peers.in_step(owner.id);
     return status != nullptr && status->state.complete.contains(range.places) &&
-           node_.peers.is_responsive(owner.id) && !node_.peers.is_doubted(owner.id) &&
-           node_.peers.speaks(owner.id, kEarlyCopyProtocol);
+           node_.peers.is_responsive(owner.id) && !node_.peers.is_doubted(owner.id);
   });
   return source == range.owners.end() ? NodeId() : source->id;
 }

@@ -112,7 +112,7 @@ class FetchOperation : public std::enable_shared_from_this<FetchOperation> {
   void take(std::size_t index, Loaded&& loaded) {
     const std::string& key = request_.wanted[index].key;
     const bool is_piece = !request_.cursor.value_or("").empty();
-    if ((is_piece || !loaded.cursor.empty()) && request_.takes_transfer_options) {
+    if (is_piece || !loaded.cursor.empty()) {
       if (!reply_.transfer_options) {
         reply_.transfer_options = {is_urgent_, std::vector<PieceFacts>(reply_.items.size())};
       }

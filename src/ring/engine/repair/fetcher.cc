@@ -50,10 +50,9 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
     reply_ = std::move(*reply);
     cursors_ = std::exchange(reply_.cursors, {}).value_or(std::vector<std::string>());
     // A fetch is urgent if the log cannot commit until this node has the keys. This node then
-    // accepts large values even if it is short of memory. A source older than peer protocol 7 does
-    // not report urgency, so every fetch from such a source counts as urgent.
+    // accepts large values even if it is short of memory.
     TransferOptions reported =
-        std::exchange(reply_.transfer_options, {}).value_or(TransferOptions{.is_urgent = true});
+        std::exchange(reply_.transfer_options, {}).value_or(TransferOptions());
     session_.incarnation = reply_.incarnation;
     session_.is_urgent = reported.is_urgent;
     facts_ = std::move(reported.facts);
@@ -97,16 +96,13 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
 
 void fetch_items(NodeContext& node, NodeId source, Fetch request, FetchOptions options,
                  Respond<FetchReply> done) {
-  if (node.state.opening().takes_pieces && node.peers.speaks(source, kListProtocol)) {
-    if (node.peers.speaks(source, kTransferProtocol)) {
-      request.takes_transfer_options = true;
-      request.takes_streams = node.state.opening().takes_streams;
-    }
+  if (node.state.opening().takes_pieces) {
+    request.takes_transfer_options = true;
+    request.takes_streams = node.state.opening().takes_streams;
     // To deliver all values as of one instant (`is_joint`), the source must take snapshots of the
     // keys. Do not ask for that while this node lacks the room to receive large values, because the
     // snapshots would be wasted.
-    const bool is_joint =
-        options.is_joint && request.takes_transfer_options && node.transfers.obstacle().empty();
+    const bool is_joint = options.is_joint && node.transfers.obstacle().empty();
     request.leader = request.leader.value_or(LeaderTerm{});
     request.cursor = is_joint ? kSnapshotCursor : "";
   }

@@ -66,11 +66,9 @@ RefillSource Refill::describe(NodeId owner, const Range& range) const {
                       .is_current = false,
                       .is_doubted = node_.peers.is_doubted(owner)};
   const NodeStatus* const status = node_.peers.in_step(owner);
-  // Do not count a peer as up to date until its status includes the fields of peer protocol 4. The
-  // first status messages on a connection lack them, and only they show whether the peer distrusts
-  // its own store.
-  if (status == nullptr || !node_.peers.is_responsive(owner) ||
-      (status->offers_v4 && !status->v4)) {
+  // Do not count a peer as up to date until its status includes the part that shows whether the
+  // peer distrusts its own store. The first status messages on a connection lack that part.
+  if (status == nullptr || !node_.peers.is_responsive(owner) || !status->v4) {
     return source;
   }
   const LocalLogs::Role role = logs_.role_of(owner, range);

@@ -223,19 +223,11 @@ void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
   join->close();
 }
 
-bool Sweeper::may_skip_delay() const {
-  return std::ranges::all_of(node_.roster.others(), [this](NodeId id) {
-    const Peer* const peer = node_.peers.find(id);
-    return peer != nullptr && peer->offers_v4 && node_.settings.protocol >= kForkCheckProtocol;
-  });
-}
-
 void Sweeper::on_confirmed(const Range& range, std::vector<Record> tombstones) {
-  const bool skips_delay = !tombstones.empty() && may_skip_delay();
   std::vector<Record> at_once;
   std::vector<Record> delayed;
   for (Record& tombstone : tombstones) {
-    if (skips_delay && tombstone.version.is_logged()) {
+    if (tombstone.version.is_logged()) {
       at_once.push_back(std::move(tombstone));
     } else {
       delayed.push_back(std::move(tombstone));
@@ -326,7 +318,6 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
         // entries that write the same key. It skips those entries only because the tombstone has a
         // higher version, so it agrees to no purge until it has caught up with its logs.
         const bool may_replay = !logs_.are_up_to_date();
-        const bool skips_delay = may_skip_delay();
         std::size_t delayed = 0;
         for (std::size_t i = 0; i < found.keys.size(); ++i) {
           const auto& [key, version] = request.tombstones[i];
@@ -342,7 +333,7 @@ void Sweeper::confirm(Purge request, Respond<PurgeReply> respond) {
           } else {
             reply.answers.push_back(PurgeReply::Answer::Confirms);
             horizon = std::max(horizon, version.stamp);
-            delayed += skips_delay && version.is_logged() ? 0U : 1U;
+            delayed += version.is_logged() ? 0U : 1U;
           }
         }
         if (delayed >= kBulkTombstonesMin) {

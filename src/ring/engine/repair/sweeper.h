@@ -12,8 +12,8 @@
 // A replica that confirms a tombstone raises its horizon to the tombstone's time, and accepts no
 // older version afterwards. The delay outlasts every reply that was composed before the
 // confirmation and may carry the deleted value. A tombstone that a replicated log has written needs
-// no delay once all members speak peer protocol 4: the replicas have applied every earlier entry,
-// and a quorum read or a repair detects a reply from before the purge.
+// no delay: the replicas have applied every earlier entry, and a quorum read or a repair detects a
+// reply from before the purge.
 //
 // One node's proposal purges a tombstone on all replicas. To avoid duplicate work, each node starts
 // its sweep at a different point of the key space, and skips the keys whose tombstones it has just
@@ -89,9 +89,6 @@ class Sweeper {
 
   bool is_due() const;
   bool is_valid() const;
-  /// Whether tombstones that a replication log has written may be removed as soon as all replicas
-  /// have confirmed them, without the usual purge delay.
-  bool may_skip_delay() const;
   /// Sweeps the remaining blocks of keys, starting `step` blocks after `first_block_`.
   void sweep_from(std::size_t step);
   Block& block_of(const std::string& key);

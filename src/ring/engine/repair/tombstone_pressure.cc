@@ -79,8 +79,8 @@ bool TombstonePressure::is_crowded() const {
 
 /// Whether tombstones are about to fill some member's store, and all members can take part in
 /// purging them early. An early purge moves the horizon (the time below which tombstones may be
-/// purged) close to the present. The horizon cannot advance while a member is down, and a member
-/// that runs an earlier release does not expect it to come so close.
+/// purged) close to the present. The horizon cannot advance while a member is down, or has not yet
+/// reported which repair it has saved.
 bool TombstonePressure::find_urgency() const {
   bool is_needed = needs_purge_;
   for (const NodeId id : node_.roster.others()) {

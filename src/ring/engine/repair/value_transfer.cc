@@ -24,11 +24,9 @@ void FetchSession::note_refusal_of_source(const std::string& key, const PieceFac
 }
 
 void FetchSession::release_snapshot(const std::string& key) const {
-  if (request.takes_transfer_options) {
-    const Fetch release{
-        .wanted = {{.key = key}}, .leader = LeaderTerm{}, .cursor = std::string(kReleaseCursor)};
-    node.messenger.call(source, release, [](const FetchReply* /*reply*/) {});
-  }
+  const Fetch release{
+      .wanted = {{.key = key}}, .leader = LeaderTerm{}, .cursor = std::string(kReleaseCursor)};
+  node.messenger.call(source, release, [](const FetchReply* /*reply*/) {});
 }
 
 bool is_sound_reply(const FetchReply* reply, const Fetch& request) {

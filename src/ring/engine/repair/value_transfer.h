@@ -47,7 +47,6 @@ struct FetchSession {
   /// from which it would send the pieces, this records the reason for the operator.
   void note_refusal_of_source(const std::string& key, const PieceFacts& facts) const;
   /// Lets the sending node free the private copy (snapshot) from which it sends the value of `key`.
-  /// A node below peer protocol 7 receives no message, and lets the copy expire instead.
   void release_snapshot(const std::string& key) const;
 };
 

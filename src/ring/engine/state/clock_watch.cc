@@ -34,10 +34,10 @@ constexpr base::Millis kLeadOverSolePartnerMin{30'000};
 constexpr std::int64_t kStoreClockMaxMs = 4'102'444'800'000;
 
 /// Whether `status` shows that its sender suspects no jump of its own clock. The first status
-/// messages on a connection lack the fields of protocol version 4, in which a peer reports such a
-/// suspicion, so the result for those messages is false.
+/// messages on a connection lack the part in which a peer reports such a suspicion, so the result
+/// for those messages is false.
 bool trusts_its_clock(const NodeStatus* status) {
-  if (status == nullptr || (status->offers_v4 && !status->v4)) {
+  if (status == nullptr || !status->v4) {
     return false;
   }
   const Doubt doubt = status->doubt();

@@ -50,8 +50,7 @@ Stamp Messenger::epoch_for(NodeId peer, MessageType type) const {
     return member != nullptr && member->entry.member_state != MemberState::Left &&
            !node_.roster.has_left();
   };
-  if (compares && are_members() && peers_.speaks(peer, kFlushStampsProtocol) &&
-      node_.settings.has(Safeguard::EqualFlushStamps)) {
+  if (compares && are_members() && node_.settings.has(Safeguard::EqualFlushStamps)) {
     epoch.time ^= node_.applied_flushes.hash();
   }
   return epoch;

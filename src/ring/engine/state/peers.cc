@@ -161,17 +161,11 @@ bool Peers::has_voter_in(const Stamp& epoch) const {
   });
 }
 
-bool Peers::speaks(NodeId id, std::uint32_t protocol) const {
-  KVF_DCHECK(protocol >= kListProtocol);
-  const Peer* const peer = find(id);
-  const bool is_offered = id == node_.self() || (peer != nullptr && peer->protocol >= protocol);
-  return is_offered && node_.settings.protocol >= protocol;
-}
-
-bool Peers::all_speak(std::uint32_t protocol) const {
-  return speaks(node_.self(), protocol) &&
-         std::ranges::all_of(node_.roster.others(),
-                             [&](NodeId id) { return !is_up(id) || speaks(id, protocol); });
+bool Peers::has_previous_release() const {
+  return std::ranges::any_of(node_.roster.others(), [this](NodeId id) {
+    const NodeStatus* const known = status(id);
+    return known != nullptr && known->is_previous_release();
+  });
 }
 
 bool Peers::are_caches(const Range& range) const {

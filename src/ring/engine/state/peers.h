@@ -61,16 +61,11 @@ struct Peer {
   /// The size limit of an item in the peer's store, which is kept while the peer is down. It is 0
   /// if the store has no limit, and before the first status.
   std::uint64_t item_bytes_max = 0;
-  /// The highest version of the peer protocol that the peer's last status has offered, or 0 if that
-  /// is below 4.
-  std::uint32_t protocol = 0;
   bool must_ask_again = false;
   /// The peer has sent this process a Status request, and not only replies.
   bool has_connected = false;
   bool knows_of_drain = false;
-  bool offers_logs = false;  // The peer speaks protocol 2, which adds the replicated logs.
-  bool offers_v4 = false;    // The peer speaks version 4 or later of the peer protocol.
-  bool is_local = false;     // The peer is in this node's datacenter.
+  bool is_local = false;  // The peer is in this node's datacenter.
 };
 
 class Peers {
@@ -122,11 +117,8 @@ class Peers {
   /// its last flush of all databases has the timestamp `epoch`.
   bool has_voter_in(const Stamp& epoch) const;
 
-  /// Whether both this node and the member speak `protocol`, which must be 3 or later. For a member
-  /// that is down, its last status decides.
-  bool speaks(NodeId id, std::uint32_t protocol) const;
-  /// Whether this node and all members that are up speak `protocol`, which must be 3 or later.
-  bool all_speak(std::uint32_t protocol) const;
+  /// Whether some member that is up lacks what kPeerProtocol has added.
+  bool has_previous_release() const;
   /// Whether all replicas of the range are known to be caches (the `memory` store or memcached).
   bool are_caches(const Range& range) const;
 

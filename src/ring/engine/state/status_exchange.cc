@@ -38,23 +38,11 @@ void report_mismatch(const NodeContext& node, NodeId sender, Compatibility compa
 /// older status may name a FLUSHDB that no longer applies, because the peer's store has been
 /// restored from a snapshot since.
 void learn_flushes(NodeContext& node, const NodeStatus& peer) {
-  if (peer.flushes && peer.is_store_ready && node.state.is_ready() &&
-      peer.state.epoch == node.state.epoch()) {
-    for (const FlushStamp& stamp : *peer.flushes) {
+  if (peer.is_store_ready && node.state.is_ready() && peer.state.epoch == node.state.epoch()) {
+    for (const FlushStamp& stamp : peer.flushes) {
       node.learn_flush(stamp);
     }
   }
-}
-
-std::uint32_t offered_protocol(const NodeStatus& status) {
-  if (status.flushes) {
-    return std::max(status.protocol,
-                    status.store_format != 0 ? kTransferProtocol : kFlushStampsProtocol);
-  }
-  if (status.offers_flush) {
-    return kFlushProtocol;
-  }
-  return status.offers_v4 ? kForkCheckProtocol : 0;
 }
 
 }  // namespace
@@ -206,8 +194,6 @@ void StatusExchange::start_over(NodeId id) {
   Peer& peer = node_.peers.at(id);
   peer.is_greeted = false;
   peer.knows_of_drain = false;
-  peer.offers_logs = false;
-  peer.offers_v4 = false;
   if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
     observer_.on_peer_down(id);
   }
@@ -315,8 +301,7 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
   // now has the logs' leaders. A datacenter failover may explain the difference: the sender's
   // configuration file may name the new `ordering_datacenter`, while this node's file still has the
   // old one.
-  const bool needs_ordering = status.log_phase && status.rules_hash != node_.rules_hash &&
-                              node_.settings.protocol >= kLogProtocol;
+  const bool needs_ordering = status.rules_hash != node_.rules_hash;
   const bool is_outdated = status.is_outdated();
   // Process the status only if its sender is a member. A node that is not a member just needs the
   // reply, so that it can forward its clients' requests to the members.
@@ -334,49 +319,44 @@ std::optional<Status> StatusExchange::on_status(NodeId sender, Status request) {
 Status StatusExchange::compose(NodeId receiver, bool adds_log) {
   node_.clock_watch.check();
   const LocalState& local = node_.state;
-  NodeStatus status{.clock = node_.clock.next(),
-                    .unix_ms = node_.environment.unix_ms(),
-                    .rules_hash = node_.rules_hash,
-                    .ring_id = node_.members.list().version.ring_id,
-                    .members_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
-                    .ring_hash = node_.layout().hash(),
-                    .condition = observer_.condition(),
-                    .is_store_ready = local.is_ready(),
-                    .is_stopping = avoids_leading(),
-                    .is_full = node_.state.is_full(),
-                    .records = node_.records.count(),
-                    .item_bytes_max = local.figures().item_bytes_max,
-                    .state = local.get(),
-                    .incarnations = node_.peers.incarnations_for(receiver)};
+  NodeStatus status{
+      .clock = node_.clock.next(),
+      .unix_ms = node_.environment.unix_ms(),
+      .rules_hash = node_.rules_hash,
+      .ring_id = node_.members.list().version.ring_id,
+      .members_hash = unsaved_lists_ == 0 ? node_.roster.hash() : saved_roster_hash_,
+      .ring_hash = node_.layout().hash(),
+      .condition = observer_.condition(),
+      .is_store_ready = local.is_ready(),
+      .is_stopping = avoids_leading(),
+      .is_full = node_.state.is_full(),
+      .records = node_.records.count(),
+      .item_bytes_max = local.figures().item_bytes_max,
+      .state = local.get(),
+      .incarnations = node_.peers.incarnations_for(receiver),
+      .store_format = format_number(local.opening().format),
+      .protocol = kPeerProtocol,
+      .flushes = {node_.applied_flushes.all().begin(), node_.applied_flushes.all().end()}};
   status.save_time_ms = static_cast<std::uint32_t>(
       node_.timeouts.reported_save_time(node_.environment.now()).count());
   status.state.epoch = local.epoch();
   status.state.ceiling = local.promised();
   status.state.phase = phases_.announced();
   if (local.is_withdrawn()) {
-    // This node distrusts its store. Report that it has the full data of no range, so that peers of
-    // any release neither read nor recover from it.
+    // This node distrusts its store. Report that it has the full data of no range, so that its
+    // peers neither read nor recover from it.
     status.state.complete = {};
   }
   const Peer* const peer = node_.peers.find(receiver);
-  const bool has_roster = peer != nullptr && peer->status.has_value() &&
-                          peer->status->members_hash == status.members_hash;
+  const bool is_heard = peer != nullptr && peer->status.has_value();
+  const bool has_roster = is_heard && peer->status->members_hash == status.members_hash;
   if (!has_roster && status.state.phase >= Phase::Switched && !node_.members.list().exists()) {
     status.state.roster = node_.roster.entries();
   }
-  status.offers_v4 = node_.settings.protocol >= kForkCheckProtocol;
-  status.offers_flush = node_.settings.protocol >= kFlushProtocol;
-  if (node_.settings.protocol >= kTransferProtocol) {
-    status.store_format = format_number(local.opening().format);
-    status.protocol = node_.settings.protocol >= kMetadataProtocol ? node_.settings.protocol : 0;
-  }
-  if (node_.settings.protocol >= kFlushStampsProtocol) {
-    status.flushes.emplace(node_.applied_flushes.all().begin(), node_.applied_flushes.all().end());
-  }
-  if (status.offers_v4 && peer != nullptr && peer->offers_v4) {
+  if (is_heard) {
     status.v4.emplace().doubt = local.doubt();
   }
-  if (adds_log) {
+  if (is_heard || adds_log) {
     status.log.emplace();
   }
   observer_.extend_status(receiver, status);
@@ -413,8 +393,6 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
   if (!node_.status_schedule.is_sparse()) {
     on_peer_changed();
   }
-  peer.offers_v4 = status.offers_v4;
-  peer.protocol = offered_protocol(status);
   peer.store_format = status.store_format;
   const Compatibility compatibility =
       status.is_outdated() ? Compatibility::Outdated : observer_.absorb_status(sender, status);
@@ -439,7 +417,7 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
     node_.members.ask_again(sender);
     node_.announce();
   }
-  node_.peers.set_item_bytes_max(sender, status.item_bytes_max.value_or(0));
+  node_.peers.set_item_bytes_max(sender, status.item_bytes_max);
   if (node_.peers.take_incarnations(sender, status)) {
     // The status has revealed a member's new incarnation (a stamp that is renewed when a store may
     // have lost data). That member announces it to all others itself, so in a large ring this node
@@ -515,30 +493,13 @@ void StatusExchange::step() {
     node_.clock.check(std::move(bases));
   }
   phases_.advance();
-  step_format();
+  // A ring with a list of members saves its marks and doubts, which need storage format 4.
+  if (!node_.state.get().v4 && node_.state.is_ready() && node_.members.list().exists()) {
+    node_.state.edit().v4.emplace();
+  }
   step_arrival();
   step_departure();
   phases_.end_start();
-}
-
-/// Switches the NodeState that this node saves to storage format 4, which earlier releases cannot
-/// read. It does so once all members speak peer protocol 4, or some member has already switched. A
-/// node without an agreed list of members waits, because it may be a gossip seed that has yet to
-/// meet the other members.
-void StatusExchange::step_format() {
-  if (node_.state.get().v4 || node_.settings.protocol < kForkCheckProtocol ||
-      !node_.state.is_ready() || !node_.members.list().exists()) {
-    return;
-  }
-  const auto offers_v4 = [this](NodeId id) { return node_.peers.at(id).offers_v4; };
-  const auto has_switched = [this](NodeId id) {
-    const NodeStatus* const status = node_.peers.status(id);
-    return status != nullptr && status->v4 && !status->v4->mark.stamp.is_zero();
-  };
-  if (std::ranges::all_of(node_.roster.others(), offers_v4) ||
-      std::ranges::any_of(node_.roster.others(), has_switched)) {
-    node_.state.edit().v4.emplace();
-  }
 }
 
 /// Lets a restarted node lead the updates of keys (by per-key Paxos) only once all peers have

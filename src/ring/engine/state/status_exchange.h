@@ -73,7 +73,7 @@ class StatusExchange final : public StatusSender {
   void on_peer_changed();
   void on_exchanged(NodeId id, bool was_stopping, Status* reply);
   /// Builds this node's status for `receiver`. With `adds_log`, the status includes the LogStatus
-  /// even if the receiver is not a known peer.
+  /// even if this node has no status from the receiver.
   Status compose(NodeId receiver, bool adds_log = false);
   void absorb(NodeId sender, NodeStatus status);
   void note_incompatible(NodeId sender, NodeStatus status, Compatibility compatibility);
@@ -82,7 +82,6 @@ class StatusExchange final : public StatusSender {
   void check_own_incarnation();
   void withhold_list_until_saved(std::uint64_t old_hash);
 
-  void step_format();
   void step_arrival();
   void step_departure();
 

@@ -27,7 +27,7 @@ std::uint64_t hash_of_changes(NodeStatus status) {
   status.state.synced = status.state.horizon = status.state.ceiling = {};
   status.state.roster.clear();
   status.incarnations.clear();
-  status.item_bytes_max.reset();
+  status.item_bytes_max = 0;
   status.transfer_status.reset();
   status.load.reset();
   if (status.v6) {

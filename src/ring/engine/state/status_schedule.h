@@ -5,7 +5,7 @@
 // In each status interval, a node exchanges a status with its partners, and with a few distant
 // members in rotation. It also exchanges a status with:
 // - a peer that it sends other messages to;
-// - a peer that is not serving, that has other members or another epoch, or that lacks protocol 2;
+// - a peer that is not serving, has other members or another epoch, or has sent no LogStatus yet;
 // - a peer that another node reports as unreachable, or whose clock has jumped;
 // - all peers, if its own status has changed, if it is not serving, or if a peer cannot reach it.
 //

@@ -69,19 +69,6 @@ TEST(LogFlush, ThatArrivesAfterAnotherWriteGetsNoEntryAndMayAskAgain) {
   EXPECT_EQ(rig.node(1).executed, Texts{"SET"});
 }
 
-TEST(LogFlush, WithAConditionRunsOnlyAtThatPosition) {
-  Rig rig;
-  rig.campaign(1);
-  const Position checked = rig.replica(1).leader_status().position;
-  rig.submit(1, 1, "SET");
-  const Position present = rig.replica(1).leader_status().position;
-  rig.submit(1, 2, encode(checked), {.after = present, .is_flush = true});
-  EXPECT_EQ(rig.replies(1), (Texts{"SET", reply_with(0)}));
-  rig.submit(1, 3, encode(present), {.after = present, .is_flush = true});
-  EXPECT_TRUE(rig.replica(1).has_decided_flush());
-  EXPECT_EQ(rig.node(1).executed, Texts{"SET"});
-}
-
 TEST(LogFlush, ThatDoesNotAskAgainHoldsRequestsOnlyBriefly) {
   Rig rig;
   rig.campaign(1);

@@ -101,8 +101,6 @@ class FakeNode final : private Outbox, private Storage {
  private:
   void send(NodeId to, const Message& message) override { network_.push_back({id_, to, message}); }
   const Timeouts& timeouts() const override { return busy; }
-  bool path_speaks(NodeId /*to*/, std::uint32_t /*protocol*/) const override { return true; }
-  bool pauses_for_fetches(NodeId /*leader*/) const override { return true; }
   bool is_in_own_datacenter(NodeId /*node*/) const override { return true; }
   void send_through(NodeId relay, std::span<const NodeId> receivers,
                     const Message& message) override {

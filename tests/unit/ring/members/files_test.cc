@@ -117,10 +117,9 @@ TEST(MovedMember, GetsItsPlaceByACommandThatTheSeedsDoNotRepeat) {
 }
 
 /// Returns the role of a node without seeds after `caller` has called it.
-Role role_after_call(const Hello& caller, bool began_empty, bool has_records) {
+Role role_after_call(const Hello& caller, bool began_empty) {
   Rig rig("");
   rig.node.on_store_opened(nullptr, true, false, !began_empty);
-  rig.host.local.has_records = has_records;
   rig.call(caller);
   rig.run();
   return rig.node.role();
@@ -133,9 +132,9 @@ Hello call_to_member(bool is_listed) {
 }
 
 TEST(LoneNode, StaysOutOnlyIfItBeganEmptyAndARingListsIt) {
-  EXPECT_EQ(role_after_call(call_to_member(true), true, true), Role::Unconfirmed);
-  EXPECT_EQ(role_after_call(call_to_member(true), false, true), Role::Member);
-  EXPECT_EQ(role_after_call(call_to_member(false), true, false), Role::Member);
+  EXPECT_EQ(role_after_call(call_to_member(true), true), Role::Unconfirmed);
+  EXPECT_EQ(role_after_call(call_to_member(true), false), Role::Member);
+  EXPECT_EQ(role_after_call(call_to_member(false), true), Role::Member);
 }
 
 TEST(LoneNode, StaysOutWithoutFurtherCallsUntilItsSeedsNameTheRing) {

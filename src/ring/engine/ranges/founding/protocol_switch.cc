@@ -51,13 +51,9 @@ bool ProtocolSwitch::can_switch() const {
          std::ranges::all_of(node_.layout().partners(), is_compared);
 }
 
-void ProtocolSwitch::extend(NodeId receiver, NodeStatus& status) const {
-  if (node_.settings.protocol < kLogProtocol) {
-    return;
-  }
+void ProtocolSwitch::extend(NodeStatus& status) const {
   status.log_phase = is_binding() ? phase() : LogPhase::Off;
-  if (const Peer* const peer = node_.peers.find(receiver);
-      status.log || (peer != nullptr && peer->offers_logs)) {
+  if (status.log) {
     status.log = {.can_switch = could_switch_,
                   .latest_unordered = node_.records.latest_unordered(),
                   .databases = node_.state.opening().databases,
@@ -67,15 +63,7 @@ void ProtocolSwitch::extend(NodeId receiver, NodeStatus& status) const {
 }
 
 Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
-  const bool has_same_rules = status.rules_hash == node_.rules_hash;
-  if (node_.settings.protocol < kLogProtocol) {
-    // Only simulations configure a node without logs (protocol 1). Like a real old release, such a
-    // node treats a peer that has switched to logs as having different settings.
-    return has_same_rules && !status.has_switched() ? Compatibility::Compatible
-                                                    : Compatibility::OtherRules;
-  }
-  node_.peers.at(sender).offers_logs = status.log_phase.has_value();
-  // The peer omits its LogStatus until it knows that this node supports logs, so send it a status.
+  // The peer omits its LogStatus until it has a status from this node, so send it one.
   // A peer keeps nothing of a non-member's status, so such a node would ask again forever.
   const std::optional<NodeStatus>& last = node_.peers.at(sender).status;
   const bool is_futile = last && !last->log && node_.members.role() != members::Role::Member;
@@ -87,7 +75,7 @@ Compatibility ProtocolSwitch::absorb(NodeId sender, const NodeStatus& status) {
   } else if (asks_for_log) {
     node_.announce();
   }
-  if (!has_same_rules && !failover_.tolerates(status)) {
+  if (status.rules_hash != node_.rules_hash && !failover_.tolerates(status)) {
     return Compatibility::OtherRules;
   }
   if (status.has_switched()) {
@@ -111,7 +99,7 @@ void ProtocolSwitch::enter(LogPhase phase) {
 }
 
 void ProtocolSwitch::step() {
-  if (phase() == LogPhase::Off && node_.settings.protocol >= kLogProtocol) {
+  if (phase() == LogPhase::Off) {
     if (std::exchange(could_switch_, can_switch()) != could_switch_) {
       node_.announce();
     }
@@ -154,7 +142,7 @@ bool ProtocolSwitch::has_ring_switched() const {
 
 DatabaseLimits ProtocolSwitch::common_databases() const {
   if (node_.state.get().phase < Phase::Switched || directory_.layout()->ranges.empty() ||
-      !(directory_.is_on() || is_offered_by_all())) {
+      !(directory_.is_on() || is_due())) {
     return {};
   }
   DatabaseLimits limits = node_.state.opening().databases;
@@ -166,11 +154,10 @@ DatabaseLimits ProtocolSwitch::common_databases() const {
   return limits;
 }
 
-bool ProtocolSwitch::is_offered_by_all() const {
+bool ProtocolSwitch::is_due() const {
   return !node_.settings.withholds_logs_for_test &&
-         std::ranges::all_of(node_.roster.others(), [this](NodeId id) {
-           return node_.peers.is_up(id) && node_.peers.find(id)->offers_logs;
-         });
+         std::ranges::all_of(node_.roster.others(),
+                             [this](NodeId id) { return node_.peers.is_up(id); });
 }
 
 }  // namespace kvferry::convergence

@@ -29,10 +29,9 @@ class ProtocolSwitch {
                  const UnrepairableKeys& unrepairable, const AntiEntropy& anti_entropy,
                  const LogDirectory& directory, Failover& failover);
 
-  /// Adds to an outgoing `status` how far this node has switched from per-key Paxos to logs. If
-  /// `receiver` supports logs, it also adds a LogStatus, whose fields `ranges` and `unreached` are
-  /// left for other code to fill in.
-  void extend(NodeId receiver, NodeStatus& status) const;
+  /// Adds to an outgoing `status` how far this node has switched from per-key Paxos to logs. It
+  /// also fills in the LogStatus, if there is one, except for `ranges` and `unreached`.
+  void extend(NodeStatus& status) const;
   /// Processes a peer's status, and returns whether this node can work with that peer. If the peer
   /// has switched to logs, this node switches too.
   Compatibility absorb(NodeId sender, const NodeStatus& status);
@@ -49,12 +48,11 @@ class ProtocolSwitch {
   /// Whether this node and every reachable member have switched from per-key Paxos to logs, and
   /// have finished the requests that began before the switch.
   bool has_ring_switched() const;
-  /// Whether all members are up and support logs (protocol 2), so that the ring will switch from
-  /// per-key Paxos to logs without an operator.
-  bool is_offered_by_all() const;
+  /// Whether all members are up, so that the ring will switch from per-key Paxos to logs without an
+  /// operator.
+  bool is_due() const;
   /// Returns the limits on Redis's numbered databases that every member's store supports, according
-  /// to the members' last statuses. The number of databases is 0 if the ring cannot use logs
-  /// (protocol 2).
+  /// to the members' last statuses. The number of databases is 0 if the ring cannot use logs.
   DatabaseLimits common_databases() const;
 
  private:

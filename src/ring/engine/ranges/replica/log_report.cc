@@ -188,7 +188,7 @@ std::string fork_obstacle(const NodeContext& node, const RangeLogs& logs) {
 std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                          const RangeLogs& logs, const ProtocolSwitch& protocol) {
   if (!directory.is_on()) {
-    const bool is_due = !directory.layout()->ranges.empty() && protocol.is_offered_by_all();
+    const bool is_due = !directory.layout()->ranges.empty() && protocol.is_due();
     return is_due ? "the ring switches to protocol 2 once all members have compared their keys and "
                     "take writes"
                   : "";

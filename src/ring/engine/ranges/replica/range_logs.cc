@@ -33,18 +33,6 @@ bool is_newcomer(const NodeContext& node, const PlaceSet& places) {
          node.has_inherited(places);
 }
 
-/// Removes the fields of `reply` that a node below version 4 of the peer protocol cannot decode.
-void remove_v4_fields(SurveyReply& reply) {
-  reply.is_refilled.reset();
-  reply.is_unfit_source.reset();
-  reply.is_newcomer.reset();
-  for (StoredReplica& stored : reply.replicas) {
-    log::HardState hard_state = parse_hard_state(stored.hard_state);
-    hard_state.provenance.reset();
-    stored.hard_state = encode(hard_state);
-  }
-}
-
 }  // namespace
 
 RangeLogs::RangeLogs(NodeContext& node, LogDirectory& directory,
@@ -353,23 +341,8 @@ void RangeLogs::start_replicas() {
   }
 }
 
-void RangeLogs::serve(NodeId sender, Survey request, Respond<SurveyReply> respond) {
+void RangeLogs::serve(Survey request, Respond<SurveyReply> respond) {
   follow_changes();
-  const Peer* const peer = node_.peers.find(sender);
-  // Decide whether the sender can decode the fields of peer protocol 4. The sender's status may be
-  // unknown, because this node's own link to it may be down. In that case, rely on whether this
-  // node has begun to use protocol 4, which it does only once all members offer that protocol.
-  const bool is_known = peer != nullptr && (peer->offers_v4 || peer->status.has_value());
-  const bool reads_v4 =
-      is_known ? peer->offers_v4 : sender == node_.self() || node_.state.get().v4.has_value();
-  if (!reads_v4 || node_.settings.protocol < kForkCheckProtocol) {
-    respond = [finish = std::move(respond)](SurveyReply* reply) mutable {
-      if (reply != nullptr) {
-        remove_v4_fields(*reply);
-      }
-      finish(reply);
-    };
-  }
   const bool is_trial = request.ballot.is_zero();
   const bool has_store = node_.state.is_ready() && !node_.state.is_withdrawn();
   if (!has_logs() || !has_store || (!is_trial && request.ring_hash != layout()->hash)) {

@@ -52,7 +52,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Lets the blocking commands that wait for `key` try again, because a write that bypassed the
   /// log has changed the key.
   void on_unordered_write(std::string_view key);
-  void serve(NodeId sender, Survey request, Respond<SurveyReply> respond);
+  void serve(Survey request, Respond<SurveyReply> respond);
   /// Lets this node create new logs without the members that it cannot reach, for `kvferry ring
   /// force`. See Founder::force().
   void force();

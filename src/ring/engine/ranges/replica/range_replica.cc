@@ -105,8 +105,7 @@ Waitlist::Ports RangeReplica::waitlist_ports() {
 }
 
 bool RangeReplica::answer_miss(const log::Submission& submission, const Attempt& attempt) {
-  if (!path_speaks(submission.id.coordinator, kAnswerWithoutEntryProtocol) ||
-      !log_.answer_without_entry(submission, encode(kNullArrayMiss), node_.environment.now())) {
+  if (!log_.answer_without_entry(submission, encode(kNullArrayMiss), node_.environment.now())) {
     return false;
   }
   // Advance the clock past the start of this blocking command's wait, so that commands that block
@@ -150,14 +149,6 @@ void RangeReplica::send_ahead(NodeId to, const log::Message& message) {
 
 const Timeouts& RangeReplica::timeouts() const {
   return node_.timeouts;
-}
-
-bool RangeReplica::path_speaks(NodeId to, std::uint32_t protocol) const {
-  return transport_.path_speaks(to, protocol);
-}
-
-bool RangeReplica::pauses_for_fetches(NodeId leader) const {
-  return node_.peers.speaks(leader, kTransferProtocol);
 }
 
 bool RangeReplica::is_in_own_datacenter(NodeId node) const {

@@ -102,8 +102,6 @@ class RangeReplica final : public std::enable_shared_from_this<RangeReplica>,
   void send(NodeId to, const log::Message& message) override;
   void send_ahead(NodeId to, const log::Message& message) override;
   const Timeouts& timeouts() const override;
-  bool path_speaks(NodeId to, std::uint32_t protocol) const override;
-  bool pauses_for_fetches(NodeId leader) const override;
   bool is_in_own_datacenter(NodeId node) const override;
   void send_through(NodeId relay, std::span<const NodeId> receivers,
                     const log::Message& message) override;

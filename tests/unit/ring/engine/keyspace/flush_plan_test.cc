@@ -8,7 +8,6 @@ namespace {
 TEST(FlushPlan, OnlyCachesEnterAnEpochThatNoLogHasDecided) {
   EXPECT_EQ(choose_flush_strategy({}), FlushStrategy::Log);
   EXPECT_EQ(choose_flush_strategy({.has_one_log = false}), FlushStrategy::Walk);
-  EXPECT_EQ(choose_flush_strategy({.has_earlier_release = true}), FlushStrategy::Walk);
   EXPECT_EQ(choose_flush_strategy({.has_range_of_caches = true, .has_one_log = false}),
             FlushStrategy::Epoch);
 }

@@ -67,7 +67,7 @@ TEST(RecordedMessages, AFirstStatusLacksTheOptionalParts) {
   EXPECT_EQ(status.ring_id, 105U);
   EXPECT_EQ(status.item_bytes_max, 1U << 20U);
   EXPECT_EQ(status.settings, (SettingsSummary{109, true}));
-  EXPECT_EQ(status.store_format, 123U);
+  EXPECT_TRUE(status.is_previous_release() && !status.is_outdated());
   EXPECT_EQ(status.incarnations.size(), 1U);
   EXPECT_FALSE(status.log || status.v4 || status.v6);
 }
