@@ -92,6 +92,29 @@ def test_flushdb_is_atomic_outlasts_its_client_and_leaves_other_databases_alone(
         assert not ring.logged(RECOVERY, DOUBT)
 
 
+@on_shapes(**WALKS, memory="a restarted cache would have to recover from the absent member")
+def test_flushdb_is_atomic_through_a_node_that_has_never_seen_an_absent_member(tmp_path, shape):
+    sample = list(PAGES)[::50]
+    with ShapedRing(tmp_path, shape) as ring:
+        leader, node, absent = ring.start_all().leader_first()
+        ring.crash(absent)
+        ring.shut_down(node)
+        ring.start(node)
+        ring.wait_serving().insist(node, "INCR", "recent")
+        reader = connect(leader, CACHE)
+
+        def read(_):
+            assert reader.mget(sample).count(None) in (0, len(sample))
+
+        with Traffic(read) as traffic:
+            for _ in range(3):
+                fill(node)
+                traffic.wait_progress()
+                assert connect(node, CACHE).flushdb()
+        ring.start_all([absent])
+        wait_replicas(ring, CACHE, dict.fromkeys(PAGES))
+
+
 @on_shapes(**WALKS)
 def test_flushdb_reaches_the_clients_that_watch_cache_or_await_its_keys(tmp_path, shape):
     with ShapedRing(tmp_path, shape) as ring:
