@@ -20,7 +20,7 @@ from support.wire import Wire, storage
 THREE_RACKS = {"dc/a": 1, "dc/b": 1, "dc/c": 1}
 # A restarted node lists all 65,536 segments of its store before it can copy. Sanitizers make that many times slower.
 PATIENCE_SECONDS = 180 if IS_SANITIZED else 60
-SWITCHING = re.compile("switches to protocol 2|has no leader|is catching up")
+SWITCHING = re.compile("switches to (logs|protocol 2)|has no leader|is catching up")
 POLL_SECONDS = 0.04
 # After this silence of a follower (LogTuning::kept_silence_max and a margin), its leader keeps only the ordinary tail.
 SILENCE_SECONDS = 6

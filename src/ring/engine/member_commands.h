@@ -18,7 +18,7 @@ struct Node;
 /// explains a refusal to the operator.
 base::Result<void> change_members(Node& node, const OperatorCommand& command);
 /// Asks the members to decide on `change` by Paxos. If the ring has no agreed list of members, this
-/// node applies the change at once without a vote, which is what nodes of earlier releases expect.
+/// node applies the change at once without a vote.
 base::Result<void> request_change(Node& node, const members::Change& change);
 /// Returns an error if the change of members is invalid or could lose data. It runs when the change
 /// is requested, and again just before the change is proposed.

@@ -177,24 +177,24 @@ void Node::extend_status(NodeId receiver, NodeStatus& status) {
     status.log->unreached = transport.unreached();
     status.log->ranges = logs.statuses();
   }
-  if (!status.v4) {
+  if (!status.integrity) {
     return;
   }
-  bypass_watch.extend(*status.v4);
-  status.v4->needs_purge = pressure.needs_purge();
-  status.v4->saved_synced = anti_entropy.saved_synced();
-  status.v4->mark = context.members.marks().saved();
-  status.v4->ranges = logs.v4_ranges();
-  status.v4->intact_outgoing = context.state.intact_outgoing();
-  status.v6 = {.departure = departure.id(),
-               .copies_for = early_copy.departure(),
-               .stage = early_copy.stage(),
-               .copied_segments = early_copy.progress().done,
-               .store_bytes = context.state.figures().bytes,
-               .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
-               .is_only_behind = directory.is_only_behind(context.self()),
-               .site_lags = own_site_lags(context, directory, logs),
-               .orders_remote_writes = context.settings.options.orders_remote_writes};
+  bypass_watch.extend(*status.integrity);
+  status.integrity->needs_purge = pressure.needs_purge();
+  status.integrity->saved_synced = anti_entropy.saved_synced();
+  status.integrity->mark = context.members.marks().saved();
+  status.integrity->ranges = logs.histories();
+  status.integrity->intact_outgoing = context.state.intact_outgoing();
+  status.placement = {.departure = departure.id(),
+                      .copies_for = early_copy.departure(),
+                      .stage = early_copy.stage(),
+                      .copied_segments = early_copy.progress().done,
+                      .store_bytes = context.state.figures().bytes,
+                      .room_bytes = context.state.room_bytes().value_or(kAmpleRoom),
+                      .is_only_behind = directory.is_only_behind(context.self()),
+                      .site_lags = own_site_lags(context, directory, logs),
+                      .orders_remote_writes = context.settings.options.orders_remote_writes};
   status.load = loads.status_for(receiver);
   if (TransferStatus transfer_status = own_transfer_status(context, logs);
       status.load || !transfer_status.transfers.empty() || !transfer_status.obstacle.empty()) {

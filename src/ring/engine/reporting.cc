@@ -88,8 +88,8 @@ MemberReport report_member(const Node& node, NodeId id, const Roster::Member& me
     return report;
   }
   if (const NodeStatus* const status = node.context.peers.status(id)) {
-    const bool plans_to_leave =
-        status->condition == Condition::Serving && status->v6 && status->v6->departure != 0;
+    const bool plans_to_leave = status->condition == Condition::Serving && status->placement &&
+                                status->placement->departure != 0;
     report.condition = plans_to_leave ? Condition::Leaving : status->condition;
     report.records = status->records;
     report.load = status->load ? std::optional(status->load->load) : std::nullopt;

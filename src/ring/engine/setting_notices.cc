@@ -77,8 +77,8 @@ void add_ordering_notices(const NodeContext& node, std::vector<Notice>& notices)
   (node.settings.options.orders_remote_writes ? with : without).push_back(node.self());
   for (const NodeId id : node.roster.others()) {
     const NodeStatus* const status = node.peers.status(id);
-    if (status != nullptr && status->v6 && node.peers.is_responsive(id)) {
-      (status->v6->orders_remote_writes ? with : without).push_back(id);
+    if (status != nullptr && status->placement && node.peers.is_responsive(id)) {
+      (status->placement->orders_remote_writes ? with : without).push_back(id);
     }
   }
   if (with.empty() || node.layout().datacenters().size() == 1 ||

@@ -37,7 +37,7 @@ struct SubmissionIdHash {
 };
 
 /// Says what a flush erases: 0 means all databases (FLUSHALL), and n + 1 means database n
-/// (FLUSHDB). The flush of one database needs version 6 of the peer protocol.
+/// (FLUSHDB).
 using FlushScope = std::uint32_t;
 inline constexpr FlushScope kAllDatabases = 0;
 constexpr FlushScope flush_scope_of(std::optional<std::uint32_t> database) noexcept {
@@ -59,8 +59,7 @@ struct Entry {
   /// them as opaque bytes.
   std::string effects{};
   std::string replies{};
-  /// The entry announces a FLUSHALL or a FLUSHDB, and has no effects. Such an entry needs version 5
-  /// of the peer protocol.
+  /// The entry announces a FLUSHALL or a FLUSHDB, and has no effects.
   bool is_flush = false;
   FlushScope flush_scope = kAllDatabases;
 
@@ -129,12 +128,10 @@ struct HardState {
   Lineage lineage{};
   Incarnations incarnations{};
   /// The list of terms that have produced this replica's data, and the last position known to be
-  /// committed. Replicas compare them to detect conflicting committed entries. Earlier releases
-  /// cannot read this field, so it is set only after the node has upgraded its saved state to
-  /// format version 4.
+  /// committed. Replicas compare them to detect conflicting committed entries. The field is set
+  /// only once the node saves its state in format 4.
   std::optional<Provenance> provenance{};
   /// The FLUSHALL or FLUSHDB that has an entry in the log but has not erased its keys yet, if any.
-  /// Such an entry needs version 5 of the peer protocol.
   PendingFlush flush{};
 
   /// Advances the position past `entry`, which must be the next entry of the log.

@@ -39,14 +39,13 @@ struct Heartbeat {
   Position last{};         // The position of the last entry in the leader's store.
   std::uint64_t time = 0;  // An upper bound on Entry::time of all entries up to `last`.
   Sequence stable = 0;     // Every member has stored the entries up to this sequence number.
-  /// The leader's term history and commit position. The field needs version 4 of the peer protocol.
+  /// The leader's term history and commit position, if it guards its commits.
   std::optional<Provenance> provenance{};
   /// The FLUSHALL or FLUSHDB that is in the log up to `last` but has not been carried out, if any.
   PendingFlush flush{};
   /// Counts how often the leader has started or restarted sending entries to this follower. A
   /// follower that reports lost entries echoes the count, so that repeated reports of one loss
-  /// cause only one retransmission. The field is set only together with `sent`, and needs version 6
-  /// of the peer protocol.
+  /// cause only one retransmission. The field is set only together with `sent`.
   std::uint32_t stream = 0;
 
   static auto fields(auto& self) {
@@ -66,7 +65,7 @@ struct Append {
   std::vector<Entry> entries{};
   /// The last entry that the leader has on its own disk. A follower takes an absent field to mean
   /// that the leader has stored all of `entries`, so code that forwards or re-encodes the message
-  /// must keep the field. It needs version 4 of the peer protocol.
+  /// must keep the field.
   std::optional<Sequence> synced{};
 
   static auto fields(auto& self) {
@@ -138,8 +137,7 @@ struct VoteRequest {
   bool is_pre_vote = false;
   Position position{};
   Incarnations incarnations{};
-  /// The candidate's term history and commit position. The field needs version 4 of the peer
-  /// protocol.
+  /// The candidate's term history and commit position, if it guards its commits.
   std::optional<Provenance> provenance{};
 
   static auto fields(auto& self) {
@@ -214,14 +212,13 @@ struct Submission {
   /// operation, and checks the watched keys before that operation begins. No earlier batch in the
   /// same operation may therefore write those keys.
   bool has_watched_keys = false;
-  /// The submission is a FLUSHALL or a FLUSHDB, which needs version 5 of the peer protocol. Its
-  /// only reply is the encoded timestamp of the flush. After a FLUSHALL, that timestamp identifies
-  /// the ring's new generation of data (its epoch).
+  /// The submission is a FLUSHALL or a FLUSHDB. Its only reply is the encoded timestamp of the
+  /// flush. After a FLUSHALL, that timestamp identifies the ring's new generation of data (its
+  /// epoch).
   ///
   /// The leader accepts a flush only if its log ends exactly at `after`, so that a delayed flush
   /// cannot erase later writes. Otherwise it replies with the timestamp 0, and the sender must at
-  /// once submit the flush again with the log's new end. A sender of release 0.5.0 may put a
-  /// Position into `requests`, and the log must then end at that position too.
+  /// once submit the flush again with the log's new end.
   bool is_flush = false;
   FlushScope flush_scope = kAllDatabases;
 
@@ -267,13 +264,12 @@ struct Answer {
     /// bypassed the log.
     Unknown,
     /// A replica lost the connection to its store while the store ran the batch or applied its log
-    /// entry, and `replies` holds the error. The batch may still take effect. This kind of answer
-    /// needs version 4 of the peer protocol.
+    /// entry, and `replies` holds the error. The batch may still take effect.
     StoreLost,
     /// The replies are valid, but the write changed nothing and got no log entry, like a pop from
     /// an empty list. Without an entry, the leader would not recognize a resent copy of the batch,
     /// and would run it again. The submitting node therefore uses the replies only if it has no
-    /// other copy in flight. This kind of answer needs version 4 of the peer protocol.
+    /// other copy in flight.
     Unlogged,
   };
 
@@ -305,7 +301,7 @@ struct Withdrawal {
 
 /// Announces that the sender is busy with large or slow work, and may be silent for `pause_ms`, so
 /// that its peers extend their timeouts (see Timeouts). The message belongs to no particular log,
-/// and goes to all nodes that speak version 3 of the peer protocol.
+/// and goes to all members.
 struct Busy {
   std::uint32_t pause_ms = 0;
 
@@ -327,7 +323,7 @@ struct Excerpt {
 
 /// An Append for the follower that submitted the entries' requests, without the large values that
 /// occur in those requests. The follower's node still has the requests, and puts the values back
-/// before its replica sees the message. It needs version 3 of the peer protocol.
+/// before its replica sees the message.
 struct ShortAppend {
   Append append{};
   /// The byte ranges that were cut, in the order in which they occur in the effects.
@@ -345,7 +341,6 @@ struct ShortAppend {
 /// waiting for the leader's Answer. A receipt from a replica in that node's datacenter says that
 /// the replica has stored the write's log entry. A receipt from the leader says that the entry is
 /// committed, and that the write now only has to be stored by a majority in that node's datacenter.
-/// The message needs version 6 of the peer protocol.
 struct Receipt {
   std::uint64_t number = 0;  // The SubmissionId::number of the batch.
   NodeId member = 0;

@@ -27,10 +27,10 @@ bool StoreMarks::is_latest(const NodeState& stored) const {
   if (saved_.stamp.is_zero() || !context_.settings.has(Safeguard::StoreMarks)) {
     return true;
   }
-  if (!stored.v4 || stored.v4->trace.own.empty()) {
+  if (!stored.trace || stored.trace->own.empty()) {
     return false;
   }
-  const Stamp& last = stored.v4->trace.own.back();
+  const Stamp& last = stored.trace->own.back();
   return last.origin == process_ && last.time >= saved_.stamp.time;
 }
 
@@ -51,7 +51,7 @@ bool StoreMarks::on_store_opened(const NodeState* stored, bool is_intact) {
   // incarnation, and must run before any peer uses the store.
   context_.facts.incarnation = stored->incarnation;
   intact_incarnation_ = is_intact && !stored->complete.empty() ? stored->incarnation : Stamp();
-  const StoreTrace trace = stored->v4.value_or(NodeStateV4Fields()).trace;
+  const StoreTrace trace = stored->trace.value_or(StoreTrace());
   for (const Stamp& mark : trace.own) {
     // Advance the clock past each stored mark (timestamp), because find_mark() relies on the marks
     // of one store increasing.

@@ -185,8 +185,7 @@ struct StageReply {
 };
 
 /// Sends a replica one piece of a large value during a restore. The replica collects the pieces
-/// where no client sees them, and a later log entry makes them the key's value. The message needs
-/// peer protocol 3.
+/// where no client sees them, and a later log entry makes them the key's value.
 struct Stage {
   using Reply = StageReply;
   static constexpr MessageType kType = MessageType::Stage;

@@ -48,8 +48,7 @@ struct LogRequest {
   /// refuses one command of a transaction before running it, the store runs none of the commands,
   /// and answers each with an error that begins with -EXECABORT.
   bool is_joined = false;
-  /// Whether a Redis server should reply in RESP3. Other stores may ignore the flag. It may be set
-  /// only if the nodes speak peer protocol 3.
+  /// Whether a Redis server should reply in RESP3. Other stores may ignore the flag.
   bool wants_resp3 = false;
 
   static auto fields(auto& self) {

@@ -35,8 +35,8 @@ inline constexpr unsigned kVarintBits = 7;
 inline constexpr unsigned kVarintMore = 1U << kVarintBits;
 
 /// Encodes two flags in one byte, so that a flag can be added where the format has a single bool:
-/// `low` is bit 0, and `high` is bit 1. An earlier release, which knows only `low`, reads that bool
-/// as true if either flag is set. A pair of optional flags takes no byte if `low` is empty.
+/// `low` is bit 0, and `high` is bit 1. A decoder that knows only `low` reads that bool as true if
+/// either flag is set. A pair of optional flags takes no byte if `low` is empty.
 template <typename Bool>
 struct FlagPair {
   Bool& low;
@@ -47,7 +47,7 @@ FlagPair(Bool&, Bool&) -> FlagPair<Bool>;
 
 /// Encodes a number followed by an extra value, so that a field can be added to an existing format.
 /// A zero or empty `extra` takes no byte. Otherwise the top bit of the encoded number is set to
-/// show that `extra` follows, so an earlier release finds the number out of range.
+/// show that `extra` follows.
 template <typename Number, typename Extra>
 struct WithExtra {
   Number& number;

@@ -33,8 +33,7 @@ struct WatchedKey {
   Stamp epoch{};
   /// A WATCH of a Redis hash may return a second WatchedKey for the same key, which has this flag.
   /// Its `time` holds the hash's number of fields instead of a time. EXEC compares that number,
-  /// because a field that expires changes the hash but not its version. A release that does not
-  /// know the flag just checks the key's version twice.
+  /// because a field that expires changes the hash but not its version.
   bool counts_fields = false;
 
   static auto fields(auto& self) {

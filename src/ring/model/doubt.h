@@ -79,7 +79,7 @@ struct DoubtState {
   /// How far the store's clock was ahead of the clocks of all other replicas, or a negative value
   /// if it was behind them all. It was measured at a time when the keys' expiry times were known to
   /// be right. If the offset is different after a restart, the store's clock has jumped. The value
-  /// is kUnmeasured after an upgrade from a release that did not save it.
+  /// is kUnmeasured if the saved state has a format before 4.
   std::int64_t clock_lead_ms = kUnmeasured;
   /// The members that have run without `convergence: on`, and whose stores may therefore have taken
   /// writes without versions. A member stays listed until this node has told it that its store may

@@ -20,12 +20,12 @@
 
 namespace kvferry::convergence {
 
-/// How far a node has come in switching from peer protocol 1, which orders the writes of each key
-/// separately, to one replicated log for each range.
+/// How far a node has come in switching from ordering the writes of each key separately to one
+/// replicated log for each range.
 enum class LogPhase : std::uint8_t {
   Off,
-  /// The node finishes the requests that it began under peer protocol 1, and holds new requests
-  /// until their range has a replicated log.
+  /// The node finishes the requests that it began without logs, and holds new requests until their
+  /// range has a replicated log.
   Draining,
   On,
 };
@@ -117,7 +117,7 @@ struct RangeStatus {
 };
 
 struct LogStatus {
-  /// The sender is ready to switch from peer protocol 1 to replicated logs.
+  /// The sender is ready to switch to replicated logs.
   bool can_switch = false;
   /// The Stamp::time of the sender's newest key version that came from a write outside the
   /// replicated logs.

@@ -55,9 +55,9 @@ struct Incarnation {
   static auto fields(auto& self) { return std::tie(self.node, self.stamp, self.is_volatile); }
 };
 
-/// The fields that peer protocol 4 adds to a RangeStatus. They serve to detect and resolve a fork,
-/// in which two replicas have committed different entries.
-struct RangeStatusV4Fields {
+/// The part of a Status with which the replicas of one range detect and resolve a fork, in which
+/// two replicas have committed different entries.
+struct RangeHistory {
   std::uint64_t shape = 0;
   /// The terms of the sender's log for this range, as an encoded log::History. It may be empty.
   std::string history{};
@@ -76,8 +76,9 @@ struct RangeStatusV4Fields {
   }
 };
 
-/// The fields that peer protocol 4 adds to a Status.
-struct StatusV4Fields {
+/// The part of a Status that says how far the sender's store can be trusted, and which tombstones
+/// may be purged.
+struct IntegrityStatus {
   /// Tombstones are about to fill the sender's store, so all members should hurry to purge them.
   bool needs_purge = false;
   /// The time up to which the sender has compared its keys with all other replicas through
@@ -88,7 +89,7 @@ struct StatusV4Fields {
   /// store. Peers remember it. If the store later lacks that save, they know that the store was
   /// restored from a snapshot.
   Mark mark{};
-  std::vector<RangeStatusV4Fields> ranges{};
+  std::vector<RangeHistory> ranges{};
   Doubt doubt{};
   /// The members that the sender has seen running without `convergence: on`. A member that finds
   /// itself listed distrusts its own store, which may have taken unversioned writes.
@@ -107,7 +108,7 @@ struct StatusV4Fields {
   }
 };
 
-/// The free space (StatusV6Fields::room_bytes) that a node reports if its store has no size limit,
+/// The free space (PlacementStatus::room_bytes) that a node reports if its store has no size limit,
 /// or evicts keys to make room.
 inline constexpr std::uint64_t kAmpleRoom = ~std::uint64_t{0};
 
@@ -121,10 +122,10 @@ struct SiteLag {
   static auto fields(auto& self) { return std::tie(self.datacenter, self.lag_ms); }
 };
 
-/// The fields that peer protocol 6 adds to a Status. The first six fields coordinate a node's
-/// planned departure, before which the remaining members copy that node's keys. The other fields
-/// matter only in a ring of several datacenters.
-struct StatusV6Fields {
+/// The part of a Status that concerns where keys are placed. The first six fields coordinate a
+/// node's planned departure, before which the remaining members copy that node's keys. The other
+/// fields matter only in a ring of several datacenters.
+struct PlacementStatus {
   /// Identifies the sender's plan to leave the ring. It is 0 if the sender has no such plan.
   std::uint64_t departure = 0;
   /// If the sender is copying the keys of a member that plans to leave, this is the id of that plan
@@ -150,7 +151,6 @@ struct StatusV6Fields {
 };
 
 /// The part of a Status that lists the large values that the sender is copying from other replicas.
-/// It needs peer protocol 7.
 struct TransferStatus {
   std::vector<TransferReport> transfers{};
   /// Why the sender cannot copy some key, as a text for operators. It is empty if there is no such
@@ -163,7 +163,7 @@ struct TransferStatus {
 /// The part of a Status that says how busy and how full the sender is. While an operator watches
 /// the ring through some node, that node sends this part with `is_asking` set, and its peers then
 /// report their own load. At other times no Status has this part, so that an idle ring's traffic
-/// stays low. It needs peer protocol 7.
+/// stays low.
 struct LoadStatus {
   bool is_asking = false;
   NodeLoad load{};
@@ -196,22 +196,17 @@ struct Status {
   /// key.
   NodeState state{};
   std::vector<Incarnation> incarnations{};
-  /// The state of the sender's replicated logs. It is sent only to a node that speaks peer protocol
-  /// 2.
+  // NodeStatus says when the remaining parts are sent.
   std::optional<LogStatus> log{};
-  /// This part is sent only together with `log`, and only to a node that speaks peer protocol 4.
-  std::optional<StatusV4Fields> v4{};
-  /// This part is sent only together with `v4`, and only to a node that speaks peer protocol 6.
-  std::optional<StatusV6Fields> v6{};
-  /// This part is sent only together with `v6`, and only to a node that speaks peer protocol 7.
+  std::optional<IntegrityStatus> integrity{};
+  std::optional<PlacementStatus> placement{};
   std::optional<TransferStatus> transfer_status{};
-  std::optional<LoadStatus> load{};  // This part is sent only together with `transfer_status`.
-
+  std::optional<LoadStatus> load{};
   static auto fields(auto& self) {
     return std::tie(self.clock, self.unix_ms, self.rules_hash, self.roster_hash, self.ring_hash,
                     self.condition, self.is_store_ready, self.is_stopping, self.is_full,
-                    self.records, self.state, self.incarnations, self.log, self.v4, self.v6,
-                    self.transfer_status, self.load);
+                    self.records, self.state, self.incarnations, self.log, self.integrity,
+                    self.placement, self.transfer_status, self.load);
   }
 };
 
@@ -267,14 +262,14 @@ struct Put {
 
 struct ReadReply {
   /// Whether this reply counts toward the read's quorum. In a ReadReply, `vote.bound` is the time
-  /// up to which the replica may have purged tombstones, or zero before peer protocol 4.
+  /// up to which the replica may have purged tombstones.
   Vote vote{};
   /// The version and presence of each key. It is empty if the store did not run the command.
   std::vector<KeyState> keys{};
   std::string reply{};
   /// If true, the replica suspects that its stored values are wrong. The keys' versions in this
   /// reply still count toward the read's quorum, but the result for the client must come from
-  /// another replica. The field is sent only once all members speak peer protocol 4.
+  /// another replica.
   std::optional<bool> defers{};
 
   static auto fields(auto& self) { return std::tie(self.vote, self.keys, self.reply, self.defers); }
@@ -285,8 +280,7 @@ struct Read {
   static constexpr MessageType kType = MessageType::Read;
 
   std::vector<std::string> keys{};
-  /// The read-only command to run. From peer protocol 2 on it may be empty, which asks only for the
-  /// keys' versions.
+  /// The read-only command to run. It may be empty, which asks only for the keys' versions.
   std::string command{};
   /// Either empty, or one version for each key. Before the replica reads, it fetches from its peers
   /// each key for which it has a lower version.
@@ -455,8 +449,7 @@ struct LeaderTerm {
 };
 
 /// A node that sends a large value in pieces may keep a private copy (a snapshot) of the value for
-/// the requester. A Fetch with this cursor makes that node free those copies of the named key. It
-/// needs peer protocol 7.
+/// the requester. A Fetch with this cursor makes that node free those copies of the named key.
 inline constexpr std::string_view kReleaseCursor = "release";
 
 struct Fetch {
@@ -475,13 +468,12 @@ struct Fetch {
   /// ballot.
   std::optional<LeaderTerm> leader{};
   /// If set, the receiver may send a large value in pieces, and the cursor selects the piece (see
-  /// LoadOptions::cursor). The field needs peer protocol 3. It can be encoded only after `leader`,
-  /// so a fetch that belongs to no log sets `leader` with a zero ballot. If the cursor is not
-  /// empty, `wanted` has one key, except that protocol 7 allows up to kBlindLoadsMax keys with
-  /// kSnapshotCursor.
+  /// LoadOptions::cursor). The field can be encoded only after `leader`, so a fetch that belongs to
+  /// no log sets `leader` with a zero ballot. If the cursor is not empty, `wanted` has one key, or
+  /// up to kBlindLoadsMax keys with kSnapshotCursor.
   std::optional<std::string> cursor{};
   /// Asks the source to add FetchReply::transfer_options, which give the size and the progress of a
-  /// large value. It needs peer protocol 7.
+  /// large value.
   std::optional<bool> takes_transfer_options{};
   /// Whether the requester's store can build a Redis stream from its entries and groups
   /// (StoreOpening::takes_streams). It is sent only together with `takes_transfer_options`.
@@ -575,7 +567,7 @@ struct List {
 
   std::vector<std::uint16_t> segments{};
   /// If set, the reply lists the keys at these ring positions instead of the keys that the
-  /// requester owns. It needs peer protocol 6.
+  /// requester owns.
   std::optional<PlaceSet> places{};
 
   static auto fields(auto& self) { return std::tie(self.segments, self.places); }
@@ -615,12 +607,12 @@ struct FlushReply {
   bool is_done = false;
   /// The errors with which the store would refuse FLUSHALL or FLUSHDB. They are sent only in reply
   /// to a Flush with a zero epoch, which erases nothing and only asks whether the store would allow
-  /// those commands. An earlier release omits the errors.
+  /// those commands.
   std::optional<FlushRefusals> refusals{};
   /// The databases other than 0 that a flush would empty (FlushRefusals::databases). They are sent
-  /// only from peer protocol 5 on, and only together with `refusals`.
+  /// only together with `refusals`.
   std::optional<std::vector<std::uint32_t>> databases{};
-  /// This part is sent only from peer protocol 6 on, and only together with `databases`.
+  /// This part is sent only together with `databases`.
   std::optional<FlushHealth> health{};
 
   static auto fields(auto& self) {
@@ -636,13 +628,13 @@ struct Flush {
 
   Stamp epoch{};
   /// If true, a FLUSHALL or FLUSHDB is about to begin, so the receiver should let its running
-  /// requests finish, and hold new requests back. From peer protocol 3 on, the field is used in a
-  /// Flush with a zero `epoch`, which itself erases nothing.
+  /// requests finish, and hold new requests back. The field is used in a Flush with a zero `epoch`,
+  /// which itself erases nothing.
   std::optional<bool> holds_requests{};
   /// If true, all stores of the ring are caches, and the ring empties them all so that it can serve
   /// again without waiting for an unreachable member's data. A receiver that empties its store for
   /// this message does not then try to copy keys from other replicas, as it would after an ordinary
-  /// flush. The field needs peer protocol 5, and can be encoded only if `holds_requests` is set.
+  /// flush. The field can be encoded only if `holds_requests` is set.
   std::optional<bool> is_cold_start{};
 
   static auto fields(auto& self) {
@@ -661,7 +653,7 @@ struct LogHeader {
   /// should also send its answers through a third node.
   bool suspects_link = false;
   /// Further destinations besides `receiver`. The node that gets this frame sends each of them a
-  /// separate frame with the same message. It needs peer protocol 6.
+  /// separate frame with the same message.
   std::vector<NodeId> more_receivers{};
 
   static auto fields(auto& self) {
@@ -705,15 +697,14 @@ struct SurveyReply {
   bool is_busy = false;
   std::vector<StoredReplica> replicas{};
   /// The sender's store was empty when it opened, and has since received keys only by copying them
-  /// from other replicas. It is sent only from peer protocol 4 on.
+  /// from other replicas.
   std::optional<bool> is_refilled{};
   /// The sender's log positions are right, but its stored values may be wrong or unreadable, so
-  /// other replicas should avoid copying keys from it. It is sent only from peer protocol 4 on.
+  /// other replicas should avoid copying keys from it.
   std::optional<bool> is_unfit_source{};
   /// The sender cannot have forgotten a Raft vote in any log for the ring positions in
   /// Survey::places. It became their replica only recently, by joining the ring or by taking them
-  /// over from a member that has left, and its store has lost nothing since. The field is sent only
-  /// from peer protocol 4 on.
+  /// over from a member that has left, and its store has lost nothing since.
   std::optional<bool> is_newcomer{};
 
   static auto fields(auto& self) {

@@ -19,7 +19,7 @@ bool decode_state(Decoder& decoder, std::uint8_t format, NodeState& state) {
     is_read = decoder.get(state.members);
   }
   if (is_read && format >= 4) {
-    is_read = decoder.get(state.v4.emplace()) && decoder.get(state.doubts);
+    is_read = decoder.get(state.trace.emplace()) && decoder.get(state.doubts);
   }
   return is_read;
 }
@@ -32,10 +32,9 @@ bool ends_with_checksum(std::string_view bytes, std::string_view rest) {
          checksum == hash_bytes(bytes.substr(0, bytes.size() - sizeof(checksum)));
 }
 
-/// Returns the oldest storage format that can hold `state`, so that earlier releases can read the
-/// state for as long as possible.
+/// Returns the oldest storage format that can hold `state`.
 std::uint8_t format_of(const NodeState& state) {
-  if (state.v4) {
+  if (state.trace) {
     return kNodeStateFormat;
   }
   if (state.members.ring_id() != 0) {
@@ -84,7 +83,7 @@ std::string serialize(const NodeState& state) {
     encoder.put(state.members);
   }
   if (format >= 4) {
-    encoder.put(state.v4);
+    encoder.put(state.trace);
     encoder.put(state.doubts);
   }
   encoder.put(hash_bytes(bytes));

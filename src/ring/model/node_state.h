@@ -35,14 +35,6 @@ enum class Phase : std::uint8_t {
   Enforced,  // All members version their writes, so this node refuses unversioned writes.
 };
 
-/// The fields that storage format 4 adds to a NodeState.
-struct NodeStateV4Fields {
-  StoreTrace trace{};
-
-  static auto fields(auto& self) { return std::tie(self.trace); }
-  friend bool operator==(const NodeStateV4Fields&, const NodeStateV4Fields&) = default;
-};
-
 struct NodeState {
   /// Shows which node has saved this state: a hash of the node's id and of the settings that place
   /// keys on the ring. A node ignores a stored state with another hash. In a Status message, the
@@ -85,11 +77,11 @@ struct NodeState {
   bool syncs_writes = false;
   /// The member list and its Paxos state. Storage formats 1 and 2 omit them.
   ListState members{};
-  /// The fields that storage format 4 adds. The node sets this once all members support peer
-  /// protocol 4, and never clears it again.
-  std::optional<NodeStateV4Fields> v4{};
-  /// Which stores the node distrusts. Storage format 4 saves this after `v4`, and with an earlier
-  /// format it is only in memory.
+  /// The marks of this node's store and of its peers' stores, which need storage format 4. The node
+  /// sets this once the ring has a list of members, and never clears it again.
+  std::optional<StoreTrace> trace{};
+  /// Which stores the node distrusts. Storage format 4 saves this after `trace`, and with an
+  /// earlier format it is only in memory.
   DoubtState doubts{};
 
   static auto fields(auto& self) {
@@ -104,8 +96,7 @@ struct NodeState {
 /// also applies to the keys' version records in the same store.
 ///
 /// A node writes format 1 until the ring has switched to replicated logs, format 2 until the ring
-/// has an id, and format 3 until all members offer peer protocol 4. An operator can therefore
-/// downgrade to an earlier release for as long as that release could still take part in the ring.
+/// has an id, and format 3 until it has a list of members.
 inline constexpr std::uint8_t kNodeStateFormat = 4;
 
 bool is_well_formed(const std::vector<StoredReplica>& replicas) noexcept;

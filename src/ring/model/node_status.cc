@@ -79,9 +79,9 @@ Status to_wire(NodeStatus status) {
     wire.state.owner = status.ring_id;
   }
   if (wire.log) {
-    wire.v4 = std::move(status.v4);
-    wire.v6 = wire.v4 ? status.v6 : std::nullopt;
-    wire.transfer_status = wire.v6 ? std::move(status.transfer_status) : std::nullopt;
+    wire.integrity = std::move(status.integrity);
+    wire.placement = wire.integrity ? status.placement : std::nullopt;
+    wire.transfer_status = wire.placement ? std::move(status.transfer_status) : std::nullopt;
     wire.load = wire.transfer_status ? status.load : std::nullopt;
   }
   wire.incarnations.insert(wire.incarnations.begin(),
@@ -120,8 +120,8 @@ NodeStatus from_wire(Status wire) {
                     .state = std::move(wire.state),
                     .incarnations = std::move(wire.incarnations),
                     .log = std::move(wire.log),
-                    .v4 = std::move(wire.v4),
-                    .v6 = wire.v6,
+                    .integrity = std::move(wire.integrity),
+                    .placement = wire.placement,
                     .transfer_status = std::move(wire.transfer_status),
                     .load = wire.load};
   std::erase_if(status.incarnations,

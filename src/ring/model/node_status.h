@@ -77,15 +77,15 @@ struct NodeStatus {
   // The sender omits the remaining parts until it has a status from the receiver, so an absent part
   // means "not known yet". Each part is sent only together with the one before it.
   std::optional<LogStatus> log{};
-  std::optional<StatusV4Fields> v4{};
-  std::optional<StatusV6Fields> v6{};
+  std::optional<IntegrityStatus> integrity{};
+  std::optional<PlacementStatus> placement{};
   std::optional<TransferStatus> transfer_status{};
   std::optional<LoadStatus> load{};
   /// Whether the sender does not offer peer protocol 7, and so cannot share a ring with this node.
   bool is_outdated() const noexcept { return store_format == 0; }
   bool is_previous_release() const noexcept { return protocol < kPeerProtocol; }
   bool has_switched() const noexcept { return log_phase != LogPhase::Off; }
-  Doubt doubt() const noexcept { return v4 ? v4->doubt : Doubt{}; }
+  Doubt doubt() const noexcept { return integrity ? integrity->doubt : Doubt{}; }
 };
 
 Status to_wire(NodeStatus status);

@@ -104,7 +104,7 @@ void PlainModeGuard::probe(PeerNode& peer) {
   call::Call& call =
       call::collect_reply(calls_, {.started = loop_.now()}, [this](call::WholeReply&& reply) {
         --unanswered_;
-        // Peers of earlier releases give no other sign than this text.
+        // A peer of release 0.8.0 gives no other sign than this text.
         if (reply.bytes.find(convergence::kVersionedRingText) != std::string::npos) {
           has_versioned_peer_ = true;
           stage_ = stage_ == Stage::Open ? Stage::Shut : stage_;

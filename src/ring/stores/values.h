@@ -29,8 +29,7 @@ enum class Encoding : std::uint8_t {
   Set = 3,        // Members (SMEMBERS).
   Hash = 4,       // Alternating fields and values (HGETALL).
   SortedSet = 5,  // Alternating members and scores (ZRANGE WITHSCORES).
-  /// A hash as triples of field, value, and expiry time (-1 for none). The receiver must speak
-  /// version 3 of the peer protocol.
+  /// A hash as triples of field, value, and expiry time (-1 for none).
   ExpiringHash = 6,
   Stream = kStreamEncoding,  // A stream, in the form that read_stream_piece() parses.
 };

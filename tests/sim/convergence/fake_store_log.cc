@@ -73,7 +73,7 @@ bool needs_memory(const LogRequest& request) {
 
 void StoreImage::use_earlier_format(bool has_ring_id) {
   NodeState earlier = parse_node_state(state).value();
-  earlier.v4.reset();
+  earlier.trace.reset();
   earlier.members = has_ring_id ? earlier.members : ListState();
   state = serialize(earlier);
   committed.clear();

@@ -163,7 +163,7 @@ TEST_P(Histories, StoresOfFormatThreeBeginToGuardTheirCommits) {
   LogStage stage(GetParam(), real_layout());
   stage.cluster.ledger().guards_commits = true;
   const auto has_format_four = [](const Machine* machine) {
-    return machine->saved_state().value_or(NodeState()).v4.has_value();
+    return machine->saved_state().value_or(NodeState()).trace.has_value();
   };
   stage.simulation.stop_all();
   for (Machine* const machine : stage.cluster.members()) {

@@ -112,8 +112,8 @@ TEST_P(PurgeLimits, TheHorizonPassesOnlyWhatEachMemberHasSaved) {
     Envelope envelope;
     Status status;
     if (message.type == MessageType::Status && message.from == stage.node(2).address.machine &&
-        decoder.get(envelope) && decoder.get(status) && status.v4) {
-      status.v4->saved_synced = saved;
+        decoder.get(envelope) && decoder.get(status) && status.integrity) {
+      status.integrity->saved_synced = saved;
       message.payload = encode(envelope) + encode(status);
     }
   };

@@ -119,7 +119,7 @@ def test_a_store_that_is_down_or_full_is_mended(start):
     troubled.store.stop()
     assert wait_step(ring, console(first), "run this on " + troubled.peer_host) == ["kvferry ring status"]
     wait_step(ring, console(troubled), "start or mend this node's store")
-    assert "protocol 1" not in ring.status(troubled).stdout
+    assert "without logs" not in ring.status(troubled).stdout
     ring.start_store(troubled)
     wait_success(ring, *ring.nodes)
 

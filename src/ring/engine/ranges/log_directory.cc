@@ -84,18 +84,18 @@ NodeId LogDirectory::last_leader_of(const LogRange& range) const {
   return found == last_leaders_.end() ? NodeId() : found->second;
 }
 
-const RangeStatusV4Fields* LogDirectory::v4_of(NodeId id, const LogRange& range) const {
+const RangeHistory* LogDirectory::history_of(NodeId id, const LogRange& range) const {
   const NodeStatus* const status = node_.peers.status(id);
-  if (status == nullptr || !status->v4 || status->state.epoch != node_.state.epoch()) {
+  if (status == nullptr || !status->integrity || status->state.epoch != node_.state.epoch()) {
     return nullptr;
   }
-  const std::vector<RangeStatusV4Fields>& v4_ranges = status->v4->ranges;
-  const auto found = std::ranges::find(v4_ranges, range.shape, &RangeStatusV4Fields::shape);
-  return found == v4_ranges.end() ? nullptr : &*found;
+  const std::vector<RangeHistory>& histories = status->integrity->ranges;
+  const auto found = std::ranges::find(histories, range.shape, &RangeHistory::shape);
+  return found == histories.end() ? nullptr : &*found;
 }
 
 bool LogDirectory::guards_commits(const LogConfig& config) const {
-  return node_.state.get().v4.has_value() && config.voters.size() > 2;
+  return node_.state.get().trace.has_value() && config.voters.size() > 2;
 }
 
 bool LogDirectory::has_majority(std::span<const NodeId> voters) const {
@@ -165,8 +165,9 @@ bool LogDirectory::is_copying(NodeId id) const {
 
 bool LogDirectory::is_only_behind(NodeId id) const {
   const NodeStatus* const status = node_.peers.status(id);
-  return id == node_.self() ? is_only_behind_
-                            : status != nullptr && status->v6 && status->v6->is_only_behind;
+  return id == node_.self()
+             ? is_only_behind_
+             : status != nullptr && status->placement && status->placement->is_only_behind;
 }
 
 bool LogDirectory::is_site_copying(const LogRange& range) const {

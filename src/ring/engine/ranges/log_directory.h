@@ -54,9 +54,9 @@ class LogDirectory final : public LogFacts {
   /// Returns what member `id`, which may be this node, has last announced about the log of `range`.
   /// Returns null if the member is down or has announced nothing valid about that log.
   const RangeStatus* status_of(NodeId id, const LogRange& range) const;
-  /// Returns the fields that protocol version 4 adds to what member `id` has last announced about
-  /// `range`. Returns null if there are none, or if `id` is this node.
-  const RangeStatusV4Fields* v4_of(NodeId id, const LogRange& range) const;
+  /// Returns the history that member `id` has last announced for `range`. Returns null if there is
+  /// none, or if `id` is this node.
+  const RangeHistory* history_of(NodeId id, const LogRange& range) const;
   /// Whether the replicas of this log record which entries they know to be committed, so that they
   /// can refuse a leader that lacks them. That needs at least three voters: with one or two, a log
   /// may lose committed entries by design.

@@ -265,7 +265,8 @@ void AntiEntropy::advance_horizon() {
       return;
     }
     lowest = std::min(lowest, status->state.synced);
-    lowest_saved = std::min(lowest_saved, status->v4 ? status->v4->saved_synced : Stamp{});
+    lowest_saved =
+        std::min(lowest_saved, status->integrity ? status->integrity->saved_synced : Stamp{});
   }
   const Settings& settings = node_.settings;
   Stamp horizon = Stamp::at(lowest.unix_ms() - settings.horizon_lag.count());

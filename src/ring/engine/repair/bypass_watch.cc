@@ -20,13 +20,13 @@ bool BypassWatch::must_be_told(NodeId partner) const {
   // `partner` has run without `convergence: on`, and must be told so until it acknowledges the
   // report.
   const NodeStatus* const status = node_.peers.status(partner);
-  return status == nullptr || !status->v4 || !status->v4->knows_of_bypass;
+  return status == nullptr || !status->integrity || !status->integrity->knows_of_bypass;
 }
 
 bool BypassWatch::is_named_by(NodeId partner) const {
   const NodeStatus* const status = node_.peers.status(partner);
-  return status != nullptr && status->v4 &&
-         std::ranges::count(status->v4->bypassers, node_.self()) != 0;
+  return status != nullptr && status->integrity &&
+         std::ranges::count(status->integrity->bypassers, node_.self()) != 0;
 }
 
 void BypassWatch::step() {
@@ -55,9 +55,9 @@ void BypassWatch::step() {
   }
 }
 
-void BypassWatch::extend(StatusV4Fields& v4) const {
-  v4.bypassers = node_.state.get().doubts.bypassers;
-  v4.knows_of_bypass = knows_of_bypass_;
+void BypassWatch::extend(IntegrityStatus& integrity) const {
+  integrity.bypassers = node_.state.get().doubts.bypassers;
+  integrity.knows_of_bypass = knows_of_bypass_;
 }
 
 }  // namespace kvferry::convergence

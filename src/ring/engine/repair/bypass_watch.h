@@ -23,7 +23,7 @@ class BypassWatch {
   /// Updates the list of peers that have run without `convergence: on`, and checks whether a peer
   /// reports that of this node. The Node calls step() whenever the members may have changed.
   void step();
-  void extend(StatusV4Fields& v4) const;
+  void extend(IntegrityStatus& integrity) const;
 
  private:
   bool must_be_told(NodeId partner) const;

@@ -59,8 +59,8 @@ std::optional<StoreUse> find_use(const NodeContext& node, NodeId id) {
     use = {node.state.get().complete, node.state.figures().bytes,
            node.state.room_bytes().value_or(kAmpleRoom)};
     use.places.add(node.state.get().outgoing);
-  } else if (status != nullptr && status->v6) {
-    use = {status->state.complete, status->v6->store_bytes, status->v6->room_bytes};
+  } else if (status != nullptr && status->placement) {
+    use = {status->state.complete, status->placement->store_bytes, status->placement->room_bytes};
     use.places.add(status->state.outgoing);
   }
   return use.places.empty() ? std::nullopt : std::optional(use);
@@ -149,11 +149,11 @@ bool Departure::follow(NodeId heir) {
     obstacle_ = "the node can leave once " + node_.name(heir) + " is up and has copied its keys";
     return false;
   }
-  if (!status->v6 || status->v6->copies_for != id_) {
+  if (!status->placement || status->placement->copies_for != id_) {
     return false;
   }
-  const StatusV6Fields& v6 = *status->v6;
-  if (v6.stage == EarlyCopyStage::LacksRoom && !is_forced_) {
+  const PlacementStatus& placement = *status->placement;
+  if (placement.stage == EarlyCopyStage::LacksRoom && !is_forced_) {
     obstacle_ = "the node stays, because " + node_.name(heir) + " has no room for its keys; " +
                 advice_on_room("leave");
     explains_until_ =
@@ -161,8 +161,8 @@ bool Departure::follow(NodeId heir) {
     cancel();
     return false;
   }
-  const bool has_ended = v6.stage != EarlyCopyStage::Copying;
-  progress_.done += has_ended ? node_.records.segment_count() : v6.copied_segments;
+  const bool has_ended = placement.stage != EarlyCopyStage::Copying;
+  progress_.done += has_ended ? node_.records.segment_count() : placement.copied_segments;
   return has_ended;
 }
 

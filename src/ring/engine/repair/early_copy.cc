@@ -60,8 +60,8 @@ std::optional<EarlyCopy::Plan> EarlyCopy::find_plan() const {
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.in_step(id);
     plan.subject = id;
-    if (status != nullptr && status->v6) {
-      plan.departure = status->v6->departure;
+    if (status != nullptr && status->placement) {
+      plan.departure = status->placement->departure;
     } else {
       // This member's status is unavailable. If the member was known to be leaving, assume that it
       // still is, because a broken connection does not cancel a departure.

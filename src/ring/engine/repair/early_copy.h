@@ -49,7 +49,7 @@ class EarlyCopy {
   /// Returns how far the node has come in copying its future keys. A node that is about to join
   /// reports Copying even before it has begun, so that no member adds the node too early.
   EarlyCopyStage stage() const;
-  /// Returns the id of the leaving member's plan (StatusV6Fields::departure) for which this node
+  /// Returns the id of the leaving member's plan (PlacementStatus::departure) for which this node
   /// copies keys, or 0 if there is no such plan.
   std::uint64_t departure() const noexcept { return run_ == nullptr ? 0 : run_->plan.departure; }
   Progress progress() const;

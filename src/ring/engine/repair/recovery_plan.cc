@@ -100,11 +100,11 @@ class RecoveryPlanner {
         continue;
       }
       const NodeStatus* const status = usable(member.id);
-      if (status == nullptr || !status->v4 || node_.peers.is_doubted(member.id)) {
+      if (status == nullptr || !status->integrity || node_.peers.is_doubted(member.id)) {
         return false;
       }
       const PlaceSet held = status->state.outgoing.intersection(missing_);
-      if (!status->v4->intact_outgoing.contains(held)) {
+      if (!status->integrity->intact_outgoing.contains(held)) {
         return false;
       }
       covered.add(held);

@@ -68,7 +68,7 @@ RefillSource Refill::describe(NodeId owner, const Range& range) const {
   const NodeStatus* const status = node_.peers.in_step(owner);
   // Do not count a peer as up to date until its status includes the part that shows whether the
   // peer distrusts its own store. The first status messages on a connection lack that part.
-  if (status == nullptr || !node_.peers.is_responsive(owner) || !status->v4) {
+  if (status == nullptr || !node_.peers.is_responsive(owner) || !status->integrity) {
     return source;
   }
   const LocalLogs::Role role = logs_.role_of(owner, range);

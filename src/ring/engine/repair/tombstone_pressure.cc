@@ -85,10 +85,10 @@ bool TombstonePressure::find_urgency() const {
   bool is_needed = needs_purge_;
   for (const NodeId id : node_.roster.others()) {
     const NodeStatus* const status = node_.peers.in_step(id);
-    if (status == nullptr || !status->v4) {
+    if (status == nullptr || !status->integrity) {
       return false;
     }
-    is_needed = is_needed || status->v4->needs_purge;
+    is_needed = is_needed || status->integrity->needs_purge;
   }
   return is_needed;
 }

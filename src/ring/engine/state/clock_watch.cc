@@ -37,7 +37,7 @@ constexpr std::int64_t kStoreClockMaxMs = 4'102'444'800'000;
 /// messages on a connection lack the part in which a peer reports such a suspicion, so the result
 /// for those messages is false.
 bool trusts_its_clock(const NodeStatus* status) {
-  if (status == nullptr || !status->v4) {
+  if (status == nullptr || !status->integrity) {
     return false;
   }
   const Doubt doubt = status->doubt();

@@ -81,7 +81,7 @@ struct Routing {
   /// configured to have their writes ordered in a datacenter other than `log_datacenter`.
   std::vector<std::string> unlogged_buckets{};
   /// The numbered Redis databases that all members can hold. Clients can use them only once the
-  /// ring has replicated logs (protocol 2).
+  /// ring has replicated logs.
   DatabaseLimits databases{};
 
   friend bool operator==(const Routing&, const Routing&) = default;

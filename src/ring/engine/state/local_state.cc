@@ -69,7 +69,7 @@ bool review_opening(const NodeState& stored, LocalStateHost& host, members::Memb
   // If a Redis server has restarted with the keys' version records but without any key, a client
   // may have bypassed the ring and flushed it. Such a store counts as intact only if the node can
   // record in its NodeState that it distrusts the store, which needs storage format 4.
-  const bool can_doubt = stored.v4 || !opening.has_only_records;
+  const bool can_doubt = stored.trace || !opening.has_only_records;
   // Also check that the store has the last state that this process saved, because another volume
   // may have replaced the store while this process ran.
   opening.is_intact =
@@ -292,8 +292,8 @@ void LocalState::load(const NodeState& stored) {
   // in `state_`, because `state_` is copied for each outgoing Status message.
   state_.roster.clear();
   state_.members = {};
-  if (state_.v4) {
-    state_.v4->trace = {};
+  if (state_.trace) {
+    state_.trace.emplace();
   }
   state_.log.phase = log_phase;
   state_.phase = phase;
@@ -409,8 +409,8 @@ NodeState LocalState::stored_form() const {
   NodeState stored = state_;
   stored.roster = node_.roster.entries();
   stored.members = members_.state();
-  if (stored.v4) {
-    stored.v4->trace = members_.marks().next_trace();
+  if (stored.trace) {
+    stored.trace = members_.marks().next_trace();
   }
   return stored;
 }
@@ -429,7 +429,7 @@ void LocalState::write_state() {
   is_saving_ = true;
   state_.ceiling = std::max(state_.ceiling, promised_);
   const NodeState stored = stored_form();
-  const Mark mark = stored.v4 ? Mark{stored.incarnation, stored.v4->trace.own.back()} : Mark();
+  const Mark mark = stored.trace ? Mark{stored.incarnation, stored.trace->own.back()} : Mark();
   node_.store.save(serialize(stored),
                    [this, mark, ceiling = state_.ceiling, generation = generation_,
                     began = node_.environment.now(),

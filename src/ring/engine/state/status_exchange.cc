@@ -17,11 +17,12 @@ bool is_well_formed(const Status& status) {
   const bool has_valid_time = status.unix_ms >= 0 && status.unix_ms < kUnixMsMax;
   const bool has_known_states = status.condition <= Condition::Left &&
                                 state.phase <= Phase::Enforced &&
-                                (!status.v4 || status.v4->doubt.is_well_formed());
+                                (!status.integrity || status.integrity->doubt.is_well_formed());
   const bool has_valid_places = state.owned.is_well_formed() && state.complete.is_well_formed() &&
                                 state.outgoing.is_well_formed();
-  const bool has_valid_v4 = !status.v4 || status.v4->intact_outgoing.is_well_formed();
-  return has_valid_time && has_known_states && has_valid_places && has_valid_v4 &&
+  const bool has_valid_outgoing =
+      !status.integrity || status.integrity->intact_outgoing.is_well_formed();
+  return has_valid_time && has_known_states && has_valid_places && has_valid_outgoing &&
          is_well_formed(state.roster);
 }
 
@@ -354,7 +355,7 @@ Status StatusExchange::compose(NodeId receiver, bool adds_log) {
     status.state.roster = node_.roster.entries();
   }
   if (is_heard) {
-    status.v4.emplace().doubt = local.doubt();
+    status.integrity.emplace().doubt = local.doubt();
   }
   if (is_heard || adds_log) {
     status.log.emplace();
@@ -428,8 +429,8 @@ void StatusExchange::absorb(NodeId sender, NodeStatus status) {
       node_.announce();
     }
   }
-  if (status.v4) {
-    node_.members.on_mark(sender, status.v4->mark);
+  if (status.integrity) {
+    node_.members.on_mark(sender, status.integrity->mark);
   }
   status.state.roster = std::vector<RosterEntry>();
   peer.heard_at = node_.environment.now();
@@ -494,8 +495,8 @@ void StatusExchange::step() {
   }
   phases_.advance();
   // A ring with a list of members saves its marks and doubts, which need storage format 4.
-  if (!node_.state.get().v4 && node_.state.is_ready() && node_.members.list().exists()) {
-    node_.state.edit().v4.emplace();
+  if (!node_.state.get().trace && node_.state.is_ready() && node_.members.list().exists()) {
+    node_.state.edit().trace.emplace();
   }
   step_arrival();
   step_departure();

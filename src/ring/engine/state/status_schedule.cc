@@ -30,16 +30,17 @@ std::uint64_t hash_of_changes(NodeStatus status) {
   status.item_bytes_max = 0;
   status.transfer_status.reset();
   status.load.reset();
-  if (status.v6) {
-    status.v6->copied_segments = status.v6->store_bytes = status.v6->room_bytes = 0;
-    for (SiteLag& site : status.v6->site_lags) {
+  if (status.placement) {
+    status.placement->copied_segments = status.placement->store_bytes =
+        status.placement->room_bytes = 0;
+    for (SiteLag& site : status.placement->site_lags) {
       // A datacenter's lag counts as changed only if its whole seconds change.
       site.lag_ms /= std::milli::den;
     }
   }
-  if (status.v4) {
-    status.v4->saved_synced = {};
-    status.v4->mark = {};
+  if (status.integrity) {
+    status.integrity->saved_synced = {};
+    status.integrity->mark = {};
   }
   if (status.log) {
     status.log->latest_unordered = 0;

@@ -149,12 +149,11 @@ std::string ranges_text(const convergence::Report& report) {
     return "The node does not know the leaders while its store is down.\n";
   }
   if (report.ranges.empty()) {
-    // A node that has yet to meet the others does not know their protocol.
+    // A node that has yet to meet the others does not know whether they have logs.
     const bool is_new = report.condition == convergence::Condition::Starting ||
                         report.condition == convergence::Condition::Waiting;
     return is_new ? "The ring has no range leaders yet.\n"
-                  : fmt::format("The ring speaks protocol {}, and has no range leaders.\n",
-                                report.protocol);
+                  : "The ring runs without logs, and has no range leaders.\n";
   }
   std::vector<const RangeReport*> shown;
   shown.reserve(report.ranges.size());

@@ -49,9 +49,9 @@ export function showRanges({ report }) {
     render("#ranges");
     return;
   }
-  const { protocol, ranges, counters } = report;
+  const { ranges, counters } = report;
   if (ranges.length === 0) {
-    render("#ranges", note(`The ring speaks protocol ${protocol}, and has no range leaders.`));
+    render("#ranges", note("The ring runs without logs, and has no range leaders."));
     return;
   }
   render("#ranges",

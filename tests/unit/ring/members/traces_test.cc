@@ -54,8 +54,8 @@ class StoreTraces : public ::testing::Test {
     rig_.start("c", c);
     NodeState stored = store_of(list_);
     stored.complete.append({0, 99});
-    stored.v4.emplace().trace = {.own = {kOwnLastMark},
-                                 .seen = {{id('b'), {kIncarnation, kLastMarkOfB}}}};
+    stored.trace =
+        StoreTrace{.own = {kOwnLastMark}, .seen = {{id('b'), {kIncarnation, kLastMarkOfB}}}};
     rig_.host.local.has_data = true;
     rig_.open(stored);
   }
@@ -307,10 +307,10 @@ TEST_F(StoreTraces, AStoreThatOpensAgainMustHaveTheLastSavedMark) {
   start(peer('b'), peer('c'));
   StoreMarks& marks = rig_.node.marks();
   NodeState older;
-  older.v4.emplace().trace = marks.next_trace();
+  older.trace = marks.next_trace();
   NodeState saved;
-  saved.v4.emplace().trace = marks.next_trace();
-  marks.on_saved({kIncarnation, saved.v4->trace.own.back()});
+  saved.trace = marks.next_trace();
+  marks.on_saved({kIncarnation, saved.trace->own.back()});
   EXPECT_TRUE(marks.is_latest(saved));
   EXPECT_FALSE(marks.is_latest(older));
 }

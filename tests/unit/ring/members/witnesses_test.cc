@@ -50,7 +50,7 @@ class Witnesses : public ::testing::Test {
     NodeState stored = store_of(list_);
     stored.members.accepted = accepted;
     stored.complete.append({0, 99});
-    StoreTrace& trace = stored.v4.emplace().trace;
+    StoreTrace& trace = stored.trace.emplace();
     for (const char rack : std::string_view("bcde")) {
       trace.seen.push_back({id(rack), {kIncarnation, kSeenMark}});
     }

@@ -109,7 +109,7 @@ TEST(NodeState, ReadsAndWritesTheFixtureOfFormatThree) {
 
 TEST(NodeState, ReadsAndWritesTheFixtureOfFormatFour) {
   NodeState state = state_with_list();
-  state.v4.emplace().trace = {.own = {{46, 47}, {48, 49}}, .seen = {{50, {{51, 52}, {53, 54}}}}};
+  state.trace = StoreTrace{.own = {{46, 47}, {48, 49}}, .seen = {{50, {{51, 52}, {53, 54}}}}};
   state.doubts = {.own = {.stage = Doubt::Stage::Needed, .reason = DoubtReason::Damage},
                   .clock_lead_ms = 60'000,
                   .bypassers = {7, 8}};

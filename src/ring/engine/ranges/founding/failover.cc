@@ -88,7 +88,8 @@ base::Result<Ordering> Failover::plan(const std::string& datacenter) const {
     return failover_refusal("a failover needs files whose ordering_datacenter names a datacenter");
   }
   if (node_.state.get().log.phase != LogPhase::On) {
-    return failover_refusal("a failover needs protocol 2; upgrade all members first");
+    return failover_refusal(
+        "a failover needs a ring with logs; `kvferry ring status` shows what it is waiting for");
   }
   Ordering next{.generation = ordering().generation + 1,
                 .stamp = node_.clock.next(),

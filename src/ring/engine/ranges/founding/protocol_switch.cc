@@ -114,8 +114,7 @@ void ProtocolSwitch::step() {
   }
   if (phase() == LogPhase::Draining && awaited_ == 0) {
     enter(LogPhase::On);
-    node_.log(base::LogLevel::Notice,
-              "the ring speaks protocol 2, which orders each range through a log");
+    node_.log(base::LogLevel::Notice, "the ring orders each range through a log");
   }
 }
 

@@ -1,5 +1,5 @@
-// ProtocolSwitch: moves a ring from protocol 1, which orders each key by itself with Paxos, to
-// protocol 2, which has a log for each range. The switch starts once all members are ready.
+// ProtocolSwitch: moves a ring from ordering each key by itself with Paxos to a log for each range.
+// The switch starts once all members are ready.
 //
 //   Off --all members can switch, or one has--> Draining --the older requests have ended--> On
 //

@@ -134,8 +134,8 @@ std::vector<SiteReport> report_sites(const NodeContext& node, const LogDirectory
   std::vector<SiteLag> lags = own_site_lags(node, directory, logs);
   for (const NodeId id : node.roster.others()) {
     const NodeStatus* const status = node.peers.status(id);
-    if (status != nullptr && status->v6 && node.peers.is_responsive(id)) {
-      std::ranges::for_each(status->v6->site_lags,
+    if (status != nullptr && status->placement && node.peers.is_responsive(id)) {
+      std::ranges::for_each(status->placement->site_lags,
                             [&](const SiteLag& lag) { raise_lag(lags, lag); });
     }
   }
@@ -189,7 +189,7 @@ std::string log_obstacle(const NodeContext& node, const LogDirectory& directory,
                          const RangeLogs& logs, const ProtocolSwitch& protocol) {
   if (!directory.is_on()) {
     const bool is_due = !directory.layout()->ranges.empty() && protocol.is_due();
-    return is_due ? "the ring switches to protocol 2 once all members have compared their keys and "
+    return is_due ? "the ring switches to logs once all members have compared their keys and "
                     "take writes"
                   : "";
   }

@@ -73,7 +73,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   /// Returns the status of each range that this node owns, as of the last step(), but with the
   /// followers' present lags.
   std::vector<RangeStatus> statuses() const;
-  std::vector<RangeStatusV4Fields> v4_ranges() const;
+  std::vector<RangeHistory> histories() const;
   /// Returns the conflicts between log histories that this node or one of its peers has found.
   std::vector<Dispute> disputes() const;
   /// Returns whether some running replica knows of a committed position that it has yet to save in
@@ -111,7 +111,7 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool are_all(bool (log::Replica::*test)() const) const;
   /// This node's request that the voter `founder` create a new log from this node's data, after an
   /// operator has resolved a conflict between log histories in favour of this node. The node's
-  /// status messages carry the request until `until`. See RangeStatusV4Fields::founder.
+  /// status messages carry the request until `until`. See RangeHistory::founder.
   struct Choice {
     NodeId founder = 0;
     Stamp promise{};

@@ -15,20 +15,21 @@
 namespace kvferry::convergence {
 namespace {
 
-/// Returns the log history that a peer has announced in `v4`. If the history is missing or
+/// Returns the log history that a peer has announced in `announced`. If the history is missing or
 /// malformed, this returns an empty history, which never counts as a conflict.
-log::History history_in(const RangeStatusV4Fields* v4) {
+log::History history_in(const RangeHistory* announced) {
   log::History history;
-  const bool is_sound = v4 != nullptr && decode(v4->history, history) && history.is_well_formed();
+  const bool is_sound =
+      announced != nullptr && decode(announced->history, history) && history.is_well_formed();
   return is_sound ? history : log::History();
 }
 
-std::span<const RangeStatusV4Fields> v4_ranges_of(const NodeContext& node, NodeId id) {
+std::span<const RangeHistory> histories_of(const NodeContext& node, NodeId id) {
   const NodeStatus* const status = node.peers.status(id);
-  if (status == nullptr || !status->v4 || status->state.epoch != node.state.epoch()) {
+  if (status == nullptr || !status->integrity || status->state.epoch != node.state.epoch()) {
     return {};
   }
-  return status->v4->ranges;
+  return status->integrity->ranges;
 }
 
 /// Returns whether the store has restarted from its files, and `state` records the log position
@@ -95,7 +96,7 @@ NodeId RangeLogs::join_announced(const LogRange& range) {
        !can_serve(directory_, range, *latest))) {
     return 0;
   }
-  const log::History history = history_in(directory_.v4_of(announcer, range));
+  const log::History history = history_in(directory_.history_of(announcer, range));
   if (would_discard_commit(range, *latest, history)) {
     return announcer;
   }
@@ -113,7 +114,7 @@ NodeId RangeLogs::find_rival_successor(const LogRange& range) const {
   const auto [announcer, latest] = find_announced(range);
   const bool is_rival =
       latest != nullptr &&
-      would_discard_commit(range, *latest, history_in(directory_.v4_of(announcer, range)));
+      would_discard_commit(range, *latest, history_in(directory_.history_of(announcer, range)));
   return is_rival ? announcer : NodeId();
 }
 
@@ -153,39 +154,37 @@ std::vector<RangeLogs::Dispute> RangeLogs::disputes() const {
     add(shape, node_.self(), rival);
   }
   for (const NodeId id : node_.roster.others()) {
-    for (const RangeStatusV4Fields& v4 : v4_ranges_of(node_, id)) {
-      add(v4.shape, id, v4.rival);
+    for (const RangeHistory& announced : histories_of(node_, id)) {
+      add(announced.shape, id, announced.rival);
     }
   }
   return found;
 }
 
-std::vector<RangeStatusV4Fields> RangeLogs::v4_ranges() const {
-  std::vector<RangeStatusV4Fields> v4_ranges;
-  const auto v4_at = [&v4_ranges](std::uint64_t shape) -> RangeStatusV4Fields& {
-    const auto found = std::ranges::find(v4_ranges, shape, &RangeStatusV4Fields::shape);
-    return found != v4_ranges.end() ? *found
-                                    : v4_ranges.emplace_back(RangeStatusV4Fields{.shape = shape});
+std::vector<RangeHistory> RangeLogs::histories() const {
+  std::vector<RangeHistory> all;
+  const auto history_at = [&all](std::uint64_t shape) -> RangeHistory& {
+    const auto found = std::ranges::find(all, shape, &RangeHistory::shape);
+    return found != all.end() ? *found : all.emplace_back(RangeHistory{.shape = shape});
   };
   for (const RangeStatus& status : directory_.own_statuses()) {
-    RangeStatusV4Fields& v4 =
-        v4_ranges.emplace_back(RangeStatusV4Fields{.shape = status.config.shape});
+    RangeHistory& announced = all.emplace_back(RangeHistory{.shape = status.config.shape});
     if (const RangeReplica* const replica = find(status.config.ballot)) {
       const std::optional<log::Provenance>& provenance = replica->log().hard_state().provenance;
-      v4.history = provenance ? encode(provenance->history) : "";
+      announced.history = provenance ? encode(provenance->history) : "";
     }
   }
   for (const auto& [shape, rival] : rivals_) {
-    v4_at(shape).rival = rival;
+    history_at(shape).rival = rival;
   }
   for (const auto& [shape, choice] : choices_) {
     if (node_.environment.now() < choice.until) {
-      RangeStatusV4Fields& v4 = v4_at(shape);
-      v4.founder = choice.founder;
-      v4.founders_promise = choice.promise;
+      RangeHistory& announced = history_at(shape);
+      announced.founder = choice.founder;
+      announced.founders_promise = choice.promise;
     }
   }
-  return v4_ranges;
+  return all;
 }
 
 /// Only one voter may create the new log from the data that the operator has chosen. If two voters
@@ -232,11 +231,12 @@ void RangeLogs::choose() {
 }
 
 void RangeLogs::follow_choices_of(NodeId id) {
-  for (const RangeStatusV4Fields& v4 : v4_ranges_of(node_, id)) {
-    const LogRange* const range = v4.founder == node_.self() ? layout()->find(v4.shape) : nullptr;
-    const auto founder = founders_.find(v4.shape);
+  for (const RangeHistory& announced : histories_of(node_, id)) {
+    const LogRange* const range =
+        announced.founder == node_.self() ? layout()->find(announced.shape) : nullptr;
+    const auto founder = founders_.find(announced.shape);
     if (range != nullptr && founder != founders_.end() &&
-        promise_at(state(), range->range->places) == v4.founders_promise) {
+        promise_at(state(), range->range->places) == announced.founders_promise) {
       founder->second->choose(id);
     }
   }

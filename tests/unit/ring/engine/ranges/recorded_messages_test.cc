@@ -69,7 +69,7 @@ TEST(RecordedMessages, AFirstStatusLacksTheOptionalParts) {
   EXPECT_EQ(status.settings, (SettingsSummary{109, true}));
   EXPECT_TRUE(status.is_previous_release() && !status.is_outdated());
   EXPECT_EQ(status.incarnations.size(), 1U);
-  EXPECT_FALSE(status.log || status.v4 || status.v6);
+  EXPECT_FALSE(status.log || status.integrity || status.placement);
 }
 
 TEST(RecordedMessages, ALaterStatusHasAllPartsAndFlipsABitOfItsRules) {
@@ -78,8 +78,8 @@ TEST(RecordedMessages, ALaterStatusHasAllPartsAndFlipsABitOfItsRules) {
   EXPECT_EQ(status.log_phase, LogPhase::On);
   EXPECT_EQ(status.rules_hash, 104U);
   EXPECT_EQ(status.log.value_or(LogStatus()).incarnations_hash, 133U);
-  EXPECT_EQ(status.v4.value_or(StatusV4Fields()).bypassers, std::vector<NodeId>{145});
-  EXPECT_EQ(status.v6.value_or(StatusV6Fields()).room_bytes, 150U);
+  EXPECT_EQ(status.integrity.value_or(IntegrityStatus()).bypassers, std::vector<NodeId>{145});
+  EXPECT_EQ(status.placement.value_or(PlacementStatus()).room_bytes, 150U);
   EXPECT_EQ(status.load.value_or(LoadStatus()).load.clients, 152U);
 }
 

@@ -90,7 +90,7 @@ TEST(RingStatus, NeedsALeaderAndNoCopyingInTheNodesOwnRanges) {
 
 TEST(RingStatus, ShowsTheWorstOfManyRangesAndCountsTheRest) {
   Report report = healthy_report();
-  EXPECT_THAT(status_text(report), testing::HasSubstr("speaks protocol 1"));
+  EXPECT_THAT(status_text(report), testing::HasSubstr("runs without logs"));
   for (std::uint64_t number = 0; number < 300; ++number) {
     report.ranges.push_back({.name = std::to_string(number),
                              .leader = number == 150 ? "" : "a",
