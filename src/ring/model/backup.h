@@ -147,6 +147,7 @@ struct BucketProfile {
   static auto fields(auto& self) { return std::tie(self.name, self.replicas_max, self.is_default); }
 };
 
+/// The body of a request for a RingProfile. Without it, a node of release 0.8.0 omits the flags.
 inline constexpr std::string_view kProfileWithPieces = "pieces";
 
 struct RingProfile {
@@ -162,9 +163,7 @@ struct RingProfile {
   std::vector<RangeProfile> ranges{};
   std::vector<BucketProfile> buckets{};
   std::vector<std::string> libraries{};  // The source code of each Redis function library.
-  /// Whether all members that are up can transfer a large value in pieces. The backup tool of an
-  /// earlier release would reject this field, so the node sends it only if the tool asks for it, by
-  /// sending kProfileWithPieces as the body of its request.
+  /// Whether all members that are up can transfer a large value in pieces.
   std::optional<bool> takes_pieces{};
   /// Whether all members that are up can build a Redis stream from its entries and groups
   /// (StoreOpening::takes_streams). If this is true, `takes_pieces` is true too.

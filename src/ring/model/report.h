@@ -143,8 +143,7 @@ struct TransferReport {
   std::string node{};
   std::string source{};
   std::string key{};  // The key's name in the printable form of shown_key().
-  /// The estimated size of the value. It is 0 if the source runs an earlier release, which does not
-  /// report sizes.
+  /// The estimated size of the value.
   std::uint64_t bytes = 0;
   std::uint32_t per_mille = 0;
 
@@ -198,7 +197,7 @@ struct MemberReport {
   /// that the member has missed.
   std::uint64_t hint_bytes = 0;
   bool refuses_writes = false;  // The member's store is full or read-only.
-  /// The member's tokens, separated by commas. It is empty in a report from an earlier release.
+  /// The member's tokens, separated by commas.
   std::string tokens{};
   /// How busy and how full the member is. A peer's load is known only after a call of
   /// Engine::ask_for_loads().
@@ -349,8 +348,7 @@ struct ForceReport {
   };
 
   Action action = Action::None;
-  /// With Action::None, why the command would do nothing. It is empty in a report from an earlier
-  /// release.
+  /// With Action::None, why the command would do nothing.
   std::string refusal{};
   std::string keeps{};
   std::string discards{};
@@ -425,8 +423,7 @@ struct Report {
   ReplicaStoreStats store{};
   OrderingReport ordering{};
   ForceReport force{};
-  /// The largest token to which a key can hash. It is 0 if the ring uses `random_slicing`, or if
-  /// the report comes from an earlier release.
+  /// The largest token to which a key can hash. It is 0 if the ring uses `random_slicing`.
   std::uint32_t token_max = 0;
   Readiness readiness{};
   /// The node's first contact with some member is under way, so that member may only seem down.

@@ -61,21 +61,18 @@ http::Response run_on_engine(convergence::Hub& hub, const DataWork& work, std::s
 }
 
 DataWork profile_work(convergence::Hub& hub, bool is_redis) {
-  return [&hub, is_redis](convergence::EngineRunner& runner, std::string_view body,
+  return [&hub, is_redis](convergence::EngineRunner& runner, std::string_view /*body*/,
                           const DataAnswerPtr& answer) {
-    const bool knows_pieces = body == convergence::kProfileWithPieces;
-    runner.engine().profile(
-        [&hub, is_redis, knows_pieces, answer](convergence::RingProfile&& profile) {
-          profile.takes_pieces = knows_pieces ? profile.takes_pieces : std::nullopt;
-          profile.is_redis = is_redis;
-          for (const convergence::Library& library : hub.scripts().libraries.all()) {
-            profile.libraries.push_back(library.code);
-          }
-          // The catalog keeps a deleted function library as an entry with empty code, so drop
-          // those.
-          std::erase(profile.libraries, "");
-          answer->set_reply(profile);
-        });
+    runner.engine().profile([&hub, is_redis, answer](convergence::RingProfile&& profile) {
+      profile.is_redis = is_redis;
+      for (const convergence::Library& library : hub.scripts().libraries.all()) {
+        profile.libraries.push_back(library.code);
+      }
+      // The catalog keeps a deleted function library as an entry with empty code, so drop
+      // those.
+      std::erase(profile.libraries, "");
+      answer->set_reply(profile);
+    });
     return true;
   };
 }

@@ -53,7 +53,7 @@ void visit_fields(Visitor& visit, Refills& refills) {
 template <typename Visitor>
 void visit_fields(Visitor& visit, CopyCauses& counts) {
   for (std::size_t cause = 0; cause < counts.size(); ++cause) {
-    visit.if_present(convergence::kCopyCauses.at(cause).name, counts.at(cause));
+    visit(convergence::kCopyCauses.at(cause).name, counts.at(cause));
   }
 }
 
@@ -77,17 +77,17 @@ void visit_fields(Visitor& visit, convergence::Counters& counters) {
   visit("conflicts", counters.conflicts);
   visit("adopted_keys", counters.adopted_keys);
   visit("malformed_messages", counters.malformed_messages);
-  visit.if_present("elections_won", counters.elections_won);
-  visit.if_present("leader_handovers", counters.leader_handovers);
-  visit.if_present("logs_founded", counters.logs_founded);
-  visit.if_present("rollbacks", counters.rollbacks);
-  visit.if_present("log_copies", counters.log_copies);
-  visit.if_present("log_refetches", counters.log_refetches);
-  visit.if_present("log_gaps", counters.log_gaps);
-  visit.if_present("stored_replies", counters.stored_replies);
-  visit.if_present("unlogged_waits", counters.unlogged_waits);
-  visit.if_present("refills", counters.refills);
-  visit.if_present("copy_causes", counters.copy_causes);
+  visit("elections_won", counters.elections_won);
+  visit("leader_handovers", counters.leader_handovers);
+  visit("logs_founded", counters.logs_founded);
+  visit("rollbacks", counters.rollbacks);
+  visit("log_copies", counters.log_copies);
+  visit("log_refetches", counters.log_refetches);
+  visit("log_gaps", counters.log_gaps);
+  visit("stored_replies", counters.stored_replies);
+  visit("unlogged_waits", counters.unlogged_waits);
+  visit("refills", counters.refills);
+  visit("copy_causes", counters.copy_causes);
 }
 
 template <typename Visitor>
@@ -106,13 +106,13 @@ void visit_fields(Visitor& visit, convergence::ReplicaStoreStats& store) {
   visit("limit_bytes", store.limit_bytes);
   visit("evictions", store.evictions);
   visit("write_refusal", store.write_refusal);
-  visit.if_present("eviction_policy", store.eviction_policy);
-  visit.if_present("slow_commit_ms", store.slow_commit_ms);
-  visit.if_present("copy_shortage_bytes", store.copy_shortage_bytes);
-  visit.if_present("copy_shortage", store.copy_shortage);
-  visit.if_present("server", store.server);
-  visit.if_present("disk_warning", store.disk_warning);
-  visit.if_present("memory_warning", store.memory_warning);
+  visit("eviction_policy", store.eviction_policy);
+  visit("slow_commit_ms", store.slow_commit_ms);
+  visit("copy_shortage_bytes", store.copy_shortage_bytes);
+  visit("copy_shortage", store.copy_shortage);
+  visit("server", store.server);
+  visit("disk_warning", store.disk_warning);
+  visit("memory_warning", store.memory_warning);
 }
 
 template <typename Visitor>
@@ -145,9 +145,9 @@ void visit_fields(Visitor& visit, MemberReport& member) {
   visit("clock_offset_seconds", member.clock_offset_seconds);
   visit("records", member.records);
   visit("hint_bytes", member.hint_bytes);
-  visit.if_present("refuses_writes", member.refuses_writes);
-  visit.if_present("tokens", member.tokens);
-  visit.if_present("load", member.load);
+  visit("refuses_writes", member.refuses_writes);
+  visit("tokens", member.tokens);
+  visit("load", member.load);
 }
 
 template <typename Visitor>
@@ -165,8 +165,8 @@ void visit_fields(Visitor& visit, convergence::RangeReport& range) {
   visit("leader", range.leader);
   visit("term", range.term);
   visit("replicas", range.replicas);
-  visit.if_present("slots", range.slots);
-  visit.if_present("copy_cause", range.copy_cause);
+  visit("slots", range.slots);
+  visit("copy_cause", range.copy_cause);
 }
 
 template <typename Visitor>
@@ -183,7 +183,7 @@ void visit_fields(Visitor& visit, convergence::OrderingReport& ordering) {
   visit("moving", ordering.is_moving);
   visit("fenced", ordering.is_fenced);
   visit("without", ordering.without);
-  visit.if_present("followers", ordering.followers);
+  visit("followers", ordering.followers);
 }
 
 template <typename Visitor>
@@ -192,8 +192,8 @@ void visit_fields(Visitor& visit, convergence::Notice& notice) {
   visit("node", notice.node);
   visit("address", notice.address);
   visit("text", notice.text);
-  visit.if_present("tokens", notice.tokens);
-  visit.if_present("blocks", notice.is_blocking);
+  visit("tokens", notice.tokens);
+  visit("blocks", notice.is_blocking);
 }
 
 template <typename Visitor>
@@ -214,7 +214,7 @@ void visit_fields(Visitor& visit, Report& report) {
   visit("tombstones", report.tombstones);
   visit("unrepairable_keys", report.unrepairable_keys);
   visit("horizon_age_seconds", report.horizon_age_seconds);
-  visit.if_present("backup_age_seconds", report.backup_age_seconds);
+  visit("backup_age_seconds", report.backup_age_seconds);
   visit("read_repairs", report.repairs_reads);
   visit("repair", report.repair);
   visit("recovery", report.recovery);
@@ -222,18 +222,18 @@ void visit_fields(Visitor& visit, Report& report) {
   visit("handover", report.handover);
   visit("counters", report.counters);
   visit("hints", report.hints);
-  visit.if_present("store", report.store);
-  visit.if_present("ordering", report.ordering);
-  visit.if_present("protocol", report.protocol);
-  visit.if_present("ranges", report.ranges);
-  visit.if_present("ring_id", report.ring_id);
-  visit.if_present("generation", report.generation);
-  visit.if_present("notices", report.notices);
-  visit.if_present("block_passes", report.is_block_passing);
-  visit.if_present("force", report.force);
-  visit.if_present("token_max", report.token_max);
-  visit.if_present("transfers", report.transfers);
-  visit.if_present("copy_obstacle", report.copy_obstacle);
+  visit("store", report.store);
+  visit("ordering", report.ordering);
+  visit("protocol", report.protocol);
+  visit("ranges", report.ranges);
+  visit("ring_id", report.ring_id);
+  visit("generation", report.generation);
+  visit("notices", report.notices);
+  visit("block_passes", report.is_block_passing);
+  visit("force", report.force);
+  visit("token_max", report.token_max);
+  visit("transfers", report.transfers);
+  visit("copy_obstacle", report.copy_obstacle);
   visit.if_present("stop_obstacle", report.readiness.stop_obstacle);
   visit.if_present("contacting", report.is_contacting);
 }
@@ -313,8 +313,7 @@ class ReportReader {
       bad_member_ = name;
     }
   }
-  /// Reads an optional JSON member. The member may be absent because a node of an earlier release
-  /// wrote the report.
+  /// Reads a JSON member that the report of a node of the previous release lacks.
   template <typename Value>
   void if_present(std::string_view name, Value& value) {
     if (object_.contains(std::string(name))) {

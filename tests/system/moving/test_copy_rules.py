@@ -310,15 +310,6 @@ def test_a_server_that_is_too_old_for_streams_is_refused_before_the_first_write(
         assert send(target, ("DBSIZE",)) == [0]
 
 
-def test_a_default_ring_of_release_0_3_0_is_a_target_although_it_refuses_info(sides):
-    source, ring = sides.ring("durable-redis"), sides.ring("durable-redis")
-    send(source, *strings(100))
-    old = rewriting(sides, ring, (rb"\*\d\r\n\$4\r\nINFO\r\n(\$\d+\r\n\w+\r\n)?", b"*2\r\n$4\r\nECHO\r\n$6\r\n<INFO>\r\n"),
-                    (rb"\$6\r\n<INFO>", b"-UNAVAIL kvferry: this pool no longer exists"))
-    copy(source, old)
-    assert_same(contents(source), contents(ring))
-
-
 def test_one_word_before_the_host_is_the_user_if_a_variable_has_the_password(sides, monkeypatch):
     source = sides.server()
     send(source, ("SET", "key", 1, "PXAT", FAR), ("ACL", "SETUSER", "reader", "on", ">own", "~*", "&*", "+@all"))

@@ -17,10 +17,6 @@ namespace kvferry::cli {
 namespace {
 
 constexpr unsigned kSideRedirectsMax = 5;
-/// A durable ring from `ring init` of release 0.3.0 answers every INFO with this error. The text
-/// behind it stands in for a kvferry listener that reports nothing.
-constexpr std::string_view kInfoRefusal = "-UNAVAIL kvferry: this pool no longer exists\r\n";
-constexpr std::string_view kEmptyInfo = "$21\r\n# Pools\r\n# Keyspace\r\n\r\n";
 /// A ring runs one batch of each connection at a time, so a second one keeps its leader busy while
 /// the followers apply the first.
 constexpr std::size_t kKvferryConnections = 2;
@@ -274,11 +270,7 @@ std::string Side::call(std::size_t node, std::span<const std::string_view> words
   }
   KVF_CHECK(!awaits_replies_);
   resp::append_request(words, connections_[node].output());
-  std::string reply = connections_[node].receive();
-  if (reply == kInfoRefusal && words.front() == "INFO") {
-    reply = kEmptyInfo;
-  }
-  return reply;
+  return connections_[node].receive();
 }
 
 void Side::start(CommandBatch& batch) {

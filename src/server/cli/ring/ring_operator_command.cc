@@ -246,9 +246,7 @@ class NodeSession {
     if (force.action != convergence::ForceReport::Action::None) {
       return 0;
     }
-    return give_up(kExitUnhealthy, force.refusal.empty()
-                                       ? "this node cannot announce what it would do; upgrade it"
-                                       : force.refusal);
+    return give_up(kExitUnhealthy, force.refusal);
   }
 
   /// A forced failover may give a datacenter up only later, when its silence shows.

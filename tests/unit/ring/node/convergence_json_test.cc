@@ -55,12 +55,6 @@ TEST(ConvergenceJson, IgnoresUnknownMembers) {
             compose_report_json(make_report_sample()));
 }
 
-TEST(ConvergenceJson, ReadsAReportWithoutTheFiguresOfStores) {
-  const std::string whole = compose_report_json(make_report_sample());
-  EXPECT_EQ(rewritten(sample_with(R"("store")", R"("other")")), whole);
-  EXPECT_EQ(rewritten(sample_with(R"("refuses_writes")", R"("other")")), whole);
-}
-
 TEST(ConvergenceJson, NamesTheLeaderOfEachRange) {
   EXPECT_THAT(compose_report_json(make_report_sample()),
               HasSubstr(R"("protocol":2,"ranges":[{"name":"0","own":true,"leader":"dc1/b/0",)"
@@ -68,13 +62,10 @@ TEST(ConvergenceJson, NamesTheLeaderOfEachRange) {
                         R"("voter":true,"behind_entries":12},)"));
 }
 
-TEST(ConvergenceJson, ReadsTheReportOfANodeWithoutLogs) {
+TEST(ConvergenceJson, ReadsTheReportOfThePreviousRelease) {
   std::string json = compose_report_json(make_report_sample());
-  json.replace(json.find(R"(,"protocol")"), std::string::npos, "}");
-  const std::size_t counters = json.find(R"(,"elections_won")");
-  json.erase(counters, json.find("}}", counters) + 1 - counters);
-  EXPECT_THAT(rewritten(json),
-              HasSubstr(R"("protocol":1,"ranges":[],"ring_id":"","generation":0,"notices":[],)"));
+  json.replace(json.find(R"(,"stop_obstacle")"), std::string::npos, "}");
+  EXPECT_THAT(rewritten(json), HasSubstr(R"("stop_obstacle":"","contacting":false})"));
 }
 
 TEST(ConvergenceJson, NamesTheMemberThatIsWrong) {
