@@ -33,10 +33,6 @@ int gossip_rounds_max(std::size_t nodes) noexcept {
   return static_cast<int>(std::ceil(2.0 * (std::log2(size) + std::log(size)))) + 8;
 }
 
-int takeover_rounds_max(std::size_t nodes) noexcept {
-  return 3 * gossip_rounds_max(nodes) + kSilentRounds;
-}
-
 std::size_t Gossip::on_payload(std::string_view payload, const Moment& now) {
   const dnode::GossipUpdate update = dnode::parse_gossip(payload);
   if (!update.heartbeat_from.empty()) {
@@ -76,7 +72,7 @@ void Gossip::greet(const dnode::GossipRecord& sender) {
 }
 
 GossipRound Gossip::on_round(const Moment& now, std::uint64_t random) {
-  members_.on_round(now, !contacts_.empty());
+  members_.on_round(now);
   GossipRound round;
   if (!members_.options().is_gossiping) {
     return round;
@@ -90,7 +86,6 @@ GossipRound Gossip::on_round(const Moment& now, std::uint64_t random) {
         round.targets.push_back(address_of(member, members_.self()));
       }
     }
-    add_contacts(round);
     records = members_.own_records();
   } else if (state == NodeState::Down) {
     for (std::size_t i = 0; i < kFarewells; ++i) {
@@ -141,21 +136,11 @@ void Gossip::choose_one(const MembershipSnapshot& known, std::uint64_t random, G
   if (!alive.empty()) {
     add(address_of(*alive[pick(static_cast<std::uint32_t>(random), alive.size())],
                    members_.self()));
-  } else {
-    add_contacts(round);
   }
   const std::size_t chosen =
       pick(static_cast<std::uint32_t>(random >> 32U), std::max(alive.size() + 1, down.size()));
   if (chosen < down.size()) {
     add(address_of(*down[chosen], members_.self()));
-  }
-}
-
-void Gossip::add_contacts(GossipRound& round) const {
-  for (const GossipAddress& contact : contacts_) {
-    if (std::ranges::find(round.targets, contact) == round.targets.end()) {
-      round.targets.push_back(contact);
-    }
   }
 }
 

@@ -46,10 +46,6 @@ struct GossipRound {
 /// Returns the number of gossip rounds within which `nodes` connected nodes agree on the ring's
 /// members, from any initial state.
 int gossip_rounds_max(std::size_t nodes) noexcept;
-/// Returns the number of gossip rounds within which `nodes` connected nodes agree on the owner of a
-/// token (a position on the ring) that several nodes claim. If any of the claiming nodes is still
-/// running, a running one owns the token by then.
-int takeover_rounds_max(std::size_t nodes) noexcept;
 
 class Gossip {
  public:
@@ -58,10 +54,6 @@ class Gossip {
   /// `mbuf_size` - 64.
   Gossip(Membership& members, std::size_t payload_bytes_max) noexcept
       : members_(members), payload_bytes_max_(payload_bytes_max) {}
-
-  /// Sets the addresses of nodes about which nothing else is known, such as DNS results. They
-  /// receive gossip while this node is joining or sees no live peer.
-  void set_contacts(std::vector<GossipAddress> contacts) { contacts_ = std::move(contacts); }
 
   /// Advances the membership by one round, and returns the messages to send. Call it once per
   /// gossip interval, with a fresh `random` number.
@@ -76,11 +68,9 @@ class Gossip {
 
   void choose_one(const MembershipSnapshot& known, std::uint64_t random, GossipRound& round);
   void greet(const dnode::GossipRecord& sender);
-  void add_contacts(GossipRound& round) const;
 
   Membership& members_;
   std::size_t payload_bytes_max_;
-  std::vector<GossipAddress> contacts_;
   std::vector<GossipAddress> newcomers_;
 };
 

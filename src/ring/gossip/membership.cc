@@ -95,11 +95,11 @@ void Membership::date_own_tokens(const Moment& now) {
   }
 }
 
-void Membership::on_round(const Moment& now, bool has_contacts) {
+void Membership::on_round(const Moment& now) {
   rounds_ = std::min(rounds_ + 1, kJoiningRoundsMax);
   settle_rivals(now);
   claim_deserted_tokens(now);
-  settle_joining(has_contacts);
+  settle_joining();
   date_own_tokens(now);
   for (auto& [name, token_record] : token_records_) {
     const bool expects_heartbeats =
@@ -131,13 +131,12 @@ void Membership::settle_rivals(const Moment& now) {
   }
 }
 
-void Membership::settle_joining(bool has_contacts) {
+void Membership::settle_joining() {
   if (state_ != NodeState::Joining) {
     return;
   }
-  const bool is_alone = !has_contacts && std::ranges::all_of(token_records_, [](const auto& entry) {
-    return entry.second.is_own;
-  });
+  const bool is_alone =
+      std::ranges::all_of(token_records_, [](const auto& entry) { return entry.second.is_own; });
   if (is_alone || has_heard_ || rounds_ >= kJoiningRoundsMax) {
     state_ = NodeState::Normal;
     clock_.pass(as_of_);

@@ -218,9 +218,8 @@ class Membership {
   // The following methods are driven by this node's own timer or operator.
 
   /// Call this once per gossip interval. It timestamps this node's records, detects silent nodes,
-  /// and moves from JOINING to NORMAL when it is time. `has_contacts` means that Gossip has
-  /// addresses of nodes that are not in the table yet.
-  void on_round(const Moment& now, bool has_contacts = false);
+  /// and moves from JOINING to NORMAL when it is time.
+  void on_round(const Moment& now);
   /// Sets the state that an operator chose, or DOWN at shutdown. Setting NORMAL also reclaims the
   /// tokens that other nodes have taken over.
   void set_state(NodeState state, const Moment& now);
@@ -267,7 +266,7 @@ class Membership {
   void claim_deserted_tokens(const Moment& now);
   void date_own_tokens(const Moment& now);
   void settle_rivals(const Moment& now);
-  void settle_joining(bool has_contacts);
+  void settle_joining();
 
   TokenMap::iterator find_token(const TokenNameView& name, TokenMap::iterator last);
   bool knows_datacenter(std::string_view datacenter) const;

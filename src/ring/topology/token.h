@@ -1,16 +1,14 @@
 // A Token is a position on the ring. Nodes claim tokens, and keys hash to them.
 //
 // A configuration may give a token from 0 to 4294967295. Netflix Dynomite accepts any text as a
-// token, and the way it parses that text decides where keys are stored. read_token_as_dynomite()
-// reproduces that parsing, so that an operator can inspect a ring with malformed tokens before
-// correcting them. Tokens sort in this order:
+// token, so its tokens also have a sign. Tokens sort in this order:
 //
 //   order   Zero (only the text "0")  <  Plus 0 ... Plus 4294967295  <  Minus 0 ...
 //
 // The sign is compared first. Dynomite compares the sign as an unsigned number, so Minus sorts
 // last. A key always hashes to a token with the sign Plus.
 //
-// Source: The parsing was observed on running nodes of Netflix Dynomite 0.6
+// Source: The signs were observed on running nodes of Netflix Dynomite 0.6
 //         (tests/data/ring/token-text.csv).
 // Threads: The values and functions have no shared state, so any thread may use them.
 #pragma once
@@ -36,8 +34,5 @@ struct Token {
 /// Parses a decimal number up to 4294967295 without a sign, spaces or leading zeros. Returns
 /// nothing for any other text.
 std::optional<Token> parse_token(std::string_view text) noexcept;
-
-/// Returns the token that Netflix Dynomite derives from `text`, which may be any string.
-Token read_token_as_dynomite(std::string_view text) noexcept;
 
 }  // namespace kvferry::ring

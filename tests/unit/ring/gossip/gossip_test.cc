@@ -118,20 +118,6 @@ TEST(Gossip, SaysGoodbyeToAFew) {
   EXPECT_EQ(members.state(), NodeState::Down);
 }
 
-TEST(Gossip, FindsTheRingThroughAddressesAlone) {
-  Membership members(node("a", {token(0)}), {}, at(0));
-  Gossip gossip(members, kPayloadBytesMax);
-  gossip.set_contacts({{"10.0.0.1", 8101}, {"10.0.0.2", 8101}});
-  EXPECT_EQ(gossip.on_round(at(1), 0).targets.size(), 2U);
-  EXPECT_EQ(members.state(), NodeState::Joining);
-  hear_of(members, 3, 1);
-  const GossipRound round = gossip.on_round(at(2), 0);
-  ASSERT_EQ(round.targets.size(), 1U);
-  EXPECT_EQ(round.targets[0].host, "h1");
-  // When all are gone it asks there again.
-  EXPECT_GE(gossip.on_round(at(1000), 0).targets.size(), 2U);
-}
-
 TEST(Gossip, SaysNothingWhenItIsSwitchedOffButListens) {
   Membership members(node("a", {token(0)}), {.is_gossiping = false}, at(0));
   Gossip gossip(members, kPayloadBytesMax);

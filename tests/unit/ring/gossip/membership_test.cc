@@ -75,11 +75,12 @@ TEST(Membership, JoinsUntilItHearsOfAnotherOrIsAlone) {
 
 TEST(Membership, StartsOnItsOwnWhenNobodyAnswers) {
   Membership members(node("a", {token(1)}), {}, at(0));
+  members.merge_seeds(*parse_seed_list("b:8101:r1:d1:2"), at(0));
   for (int round = 1; round < kJoiningRoundsMax; ++round) {
-    members.on_round(at(round), true);
+    members.on_round(at(round));
     EXPECT_EQ(members.state(), NodeState::Joining);
   }
-  members.on_round(at(kJoiningRoundsMax), true);
+  members.on_round(at(kJoiningRoundsMax));
   EXPECT_EQ(members.state(), NodeState::Normal);
 }
 

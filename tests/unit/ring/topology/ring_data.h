@@ -12,6 +12,7 @@
 #include "ring/topology/ring.h"
 #include "ring/topology/token.h"
 #include "tests/unit/proxy/placement/placement_data.h"
+#include "tests/unit/ring/topology/dynomite_token.h"
 
 namespace kvferry::ring {
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/unit/proxy/placement/placement_data.h"
+#include "tests/unit/ring/topology/dynomite_token.h"
 
 namespace kvferry::ring::token_test {
 namespace {
