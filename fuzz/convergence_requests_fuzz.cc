@@ -16,6 +16,7 @@
 #include "fuzz/fuzz_support.h"
 #include "ring/engine/state/operation.h"
 #include "ring/members/messages.h"
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 #include "ring/model/messages.h"
 #include "tests/sim/convergence/cluster.h"
@@ -171,6 +172,8 @@ class Player {
 }  // namespace kvferry::convergence::sim
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  // A damaged message can be well-formed and untrue, which only the audits would notice.
+  kvferry::convergence::are_audits_on = false;
   kvferry::convergence::sim::Player({reinterpret_cast<const char*>(data), size}).play();
   return 0;
 }

@@ -8,9 +8,10 @@
 namespace kvferry::convergence {
 
 void CallbackOrder::on_arrival(std::size_t server, OperationPtr operation) {
+  KVF_CHECK(server < queues_.size());
   ++operation->arrivals;
   // Each server reports its part of an operation only once.
-  KVF_DCHECK(operation->arrivals <= operation->server_count);
+  KVF_CHECK(operation->arrivals <= operation->server_count);
   queues_[server].push_back(std::move(operation));
   while (const OperationPtr due = find_due()) {
     std::size_t left = due->server_count;
@@ -23,7 +24,7 @@ void CallbackOrder::on_arrival(std::size_t server, OperationPtr operation) {
     for (std::size_t i = 0; i < queues_.size() && left > 0; ++i) {
       left -= std::erase(queues_[i], due);
     }
-    KVF_DCHECK(left == 0);  // A callback that stayed in a queue would run twice.
+    KVF_CHECK(left == 0);  // A callback that stayed in a queue would run twice.
     due->finish();
   }
 }

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "core/base/check.h"
+#include "ring/model/audit.h"
 #include "ring/stores/channel.h"
 
 namespace kvferry::convergence {
@@ -38,7 +38,7 @@ class ChannelGate {
   void release(StoreChannel& channel, bool is_lost) {
     // Only the operation that holds the gate may release it. Otherwise another group of commands
     // could run between two groups of that operation.
-    KVF_DCHECK(is_held_);
+    KVF_AUDIT(is_held_);
     is_held_ = false;
     while (!is_held_ && !queued_.empty()) {
       Group group = std::move(queued_.front());

@@ -3,6 +3,7 @@
 #include <bit>
 #include <vector>
 
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/table/dialect.h"
@@ -83,6 +84,7 @@ KeyLayout::KeyLayout(const NodeStoreOptions& options, const StorePlace& place)
 }
 
 std::size_t KeyLayout::server_of(std::string_view key) const {
+  KVF_AUDIT(problem_.empty());
   if (placement_ == nullptr) {
     return 0;
   }

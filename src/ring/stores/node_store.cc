@@ -18,6 +18,7 @@
 
 #include "core/base/check.h"
 #include "core/base/store_keys.h"
+#include "ring/model/audit.h"
 #include "ring/stores/clock_shift.h"
 #include "ring/stores/command_reach.h"
 #include "ring/stores/resp_text.h"
@@ -96,6 +97,8 @@ class PoolStore final : public NodeStore {
     }
   }
   void write(const Write& write, Done<Written> done) override {
+    KVF_AUDIT(!write.keys.empty());
+    KVF_AUDIT(write.before.empty() || write.before.size() == write.keys.size());
     if (!is_open()) {
       fail_later(std::move(done));
     } else if (const auto index = server_of_all(group_->layout(), write.keys)) {
@@ -476,6 +479,7 @@ class PoolStore final : public NodeStore {
   }
 
   StoreOpening merge_openings() {
+    KVF_CHECK(members_.size() == group_->layout().server_count());
     StoreOpening merged{.is_intact = !has_moved_keys_,
                         .has_records = false,
                         .has_data = std::exchange(was_suspended_, false),

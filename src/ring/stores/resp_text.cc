@@ -4,6 +4,7 @@
 
 #include "core/protocol/resp/request_writer.h"
 #include "core/protocol/resp/words.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -29,6 +30,7 @@ void append_command(std::string& out, std::initializer_list<std::string_view> wo
 }
 
 void append_string_set(std::string& out, std::string_view key, const Item& item) {
+  KVF_AUDIT(item.is_present() && item.value.encoding == 0);
   if (item.expiry == kPersistent) {
     append_command(out, {"SET", key, item.value.bytes});
   } else {

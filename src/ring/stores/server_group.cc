@@ -5,7 +5,9 @@
 #include <map>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
+#include "ring/model/audit.h"
 #include "ring/stores/resp_text.h"
 #include "ring/stores/ring_time.h"
 
@@ -33,6 +35,7 @@ ServerGroup::ServerGroup(const StoreContext& context, const StorePlace& place)
 template <typename Result>
 ServerGroup::Gathering<Result> ServerGroup::gather(std::size_t server_count, Result initial,
                                                    Done<Result> done) {
+  KVF_CHECK(server_count != 0);
   Gathering<Result> gathering{std::make_shared<Result>(std::move(initial)),
                               std::make_shared<CallbackOrder::Operation>()};
   gathering.operation->server_count = server_count;
@@ -73,7 +76,7 @@ void ServerGroup::inspect(std::span<const std::string> keys, Detail detail, Done
                              whole.result->reply = std::move(part.reply);
                            }
                            for (std::size_t i = 0; i < part.keys.size(); ++i) {
-                             whole.result->keys[own[i]] = part.keys[i];
+                             whole.result->keys[own.at(i)] = part.keys[i];
                            }
                            order_.on_arrival(index, whole.operation);
                          });
@@ -207,6 +210,7 @@ void ServerGroup::run_on_all(Done<StoreOutcome> done, Start start) {
 }
 
 void ServerGroup::save(std::span<const std::string> states, bool wipes, Done<StoreOutcome> done) {
+  KVF_CHECK(states.size() == servers_.size());
   run_on_all(std::move(done), [&](std::size_t index, Done<StoreOutcome> on_part) {
     if (wipes) {
       servers_[index]->wipe(states[index], std::move(on_part));

@@ -9,6 +9,7 @@
 #include "core/base/check.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/request_writer.h"
+#include "ring/model/audit.h"
 #include "ring/model/batch.h"
 #include "ring/model/key_name.h"
 #include "ring/stores/resp_text.h"
@@ -155,7 +156,7 @@ class DividedRequests : public DividedWork<LogExecuted> {
   void add_part(std::size_t server, const LogRequest& request) {
     // A later command of a transaction must go to a server that already has the earlier commands,
     // because a transaction is atomic only on one server.
-    KVF_DCHECK(!request.is_joined || !shares[server].is_empty);
+    KVF_AUDIT(!request.is_joined || !shares[server].is_empty);
     add(server, routes_.back().step, request, request.kind != LogRequest::Kind::Read);
     servers_.push_back(server);
     ++routes_.back().count;
@@ -258,7 +259,7 @@ class DividedEffects : public DividedWork<LogApplied> {
     for (const std::size_t server : written_on_) {
       // Each server reports for every written key whether the key already had a version. Without
       // that, the anti-entropy digests would count a key twice.
-      KVF_DCHECK(taken[server] < shares[server].result.had_record.size());
+      KVF_AUDIT(taken[server] < shares[server].result.had_record.size());
       whole.had_record.push_back(shares[server].result.had_record[taken[server]++]);
     }
     for (std::size_t server = 0; server < shares.size(); ++server) {

@@ -17,6 +17,7 @@
 #include <memory>
 #include <string_view>
 
+#include "core/base/check.h"
 #include "core/base/store_keys.h"
 #include "proxy/backend/server_session.h"
 #include "ring/stores/channel.h"
@@ -124,6 +125,7 @@ inline base::Millis time_since(base::SteadyTime sent_at) noexcept {
 
 /// Returns the connection settings for server `index`, which must be one of the pool's servers.
 inline backend::SessionSetup session_setup(const pool::PoolSnapshot& pool, std::size_t index) {
+  KVF_CHECK(index < pool.options.servers.size());
   const backend::PoolOptions& options = pool.options;
   return {.endpoint = {index < pool.addresses.size() ? pool.addresses[index] : net::Address(),
                        pool.tls_of(index), options.servers[index].host,

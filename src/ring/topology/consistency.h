@@ -16,8 +16,8 @@ namespace kvferry::ring {
 
 enum class Consistency : std::uint8_t {
   DcOne,  // The request needs only the replica in the local rack.
-  /// The request waits for a majority in the local datacenter. If no majority agrees, the client
-  /// gets the first reply.
+  /// The request waits for a majority in the local datacenter. With `convergence: off`, the client
+  /// gets the first reply if no majority agrees.
   DcQuorum,
   DcSafeQuorum,      // The request needs a majority in the local datacenter, and fails without one.
   DcEachSafeQuorum,  // The request needs a majority in every datacenter.

@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "ring/model/audit.h"
 #include "tests/sim/convergence/flush_scenarios.h"
 #include "tests/sim/convergence/forks.h"
 #include "tests/sim/convergence/log_scenarios.h"
@@ -19,6 +20,9 @@
 
 namespace kvferry::convergence::sim::convergence_sim_test {
 namespace {
+
+/// Every test of this program evaluates the engine's audits, also in a release build.
+[[maybe_unused]] const bool kIsAudited = are_audits_on = true;
 
 /// Each of these happens many times in any few hundred seeds.
 constexpr std::array kRequiredEvents = {
@@ -319,7 +323,11 @@ TEST_P(ConvergenceSafeguard, SomeSeedFailsOnlyWithoutIt) {
   const Removal& removal = GetParam();
   const std::uint64_t end = removal.failing_seed + (removal.scenario != nullptr ? 100 : 50'000);
   for (std::uint64_t seed = removal.failing_seed; seed < end; ++seed) {
-    if (const std::string violation = removal.run(seed, removal.safeguard); !violation.empty()) {
+    // Without the safeguard, an audit could abort the program before a check reports the harm.
+    are_audits_on = false;
+    const std::string violation = removal.run(seed, removal.safeguard);
+    are_audits_on = true;
+    if (!violation.empty()) {
       std::cout << "without it, seed " << seed << " fails: " << violation << "\n";
       EXPECT_EQ(removal.run(seed, Safeguard::None), "") << "seed " << seed;
       return;
@@ -329,6 +337,10 @@ TEST_P(ConvergenceSafeguard, SomeSeedFailsOnlyWithoutIt) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, ConvergenceSafeguard, ::testing::ValuesIn(kRemovals));
+
+TEST(ConvergenceDeathTest, AuditsAreEvaluated) {
+  EXPECT_DEATH(KVF_AUDIT(kRemovals.empty()), "does not hold");
+}
 
 TEST(ConvergenceScenario, EachKeepsThePromisesWithAnyTiming) {
   for (const Removal& removal : kRemovals) {

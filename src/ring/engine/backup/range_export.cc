@@ -5,10 +5,10 @@
 #include <optional>
 #include <span>
 
-#include "core/base/check.h"
 #include "ring/engine/keyspace/browse_service.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -186,8 +186,8 @@ void RangeExport::answer(bool is_last) {
   }
   // The last page must not be sent before all segments are saved, or the backup would silently lack
   // keys.
-  KVF_DCHECK(!is_last || !error_.empty() ||
-             (has_position_ && listed_.empty() && cursor_ >= node_.records.segment_count()));
+  KVF_AUDIT(!is_last || !error_.empty() ||
+            (has_position_ && listed_.empty() && cursor_ >= node_.records.segment_count()));
   backlog_bytes_ -= bytes;
   reply.is_last = is_last && chunks_.empty() && error_.empty();
   is_answering_ = false;

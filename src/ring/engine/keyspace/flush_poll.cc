@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/coordinator/routes.h"
 #include "ring/engine/state/node_context.h"
 
@@ -45,6 +46,7 @@ void poll_members(NodeContext& node, std::span<const NodeId> members, const Flus
   });
   // `open_calls` began one too high, so that `done` could not run during the loop above, where it
   // might have changed `members` under the loop. Remove that extra count now.
+  KVF_CHECK(poll->open_calls != 0);
   --poll->open_calls;
   poll->review();
 }

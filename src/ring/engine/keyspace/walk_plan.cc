@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -24,6 +25,7 @@ NodeId owner_in_rack(const Range& range, std::uint64_t rack) {
 }  // namespace
 
 WalkPlan::WalkPlan(const Layout& layout, std::span<const Range> ranges) : layout_(&layout) {
+  KVF_CHECK(!ranges.empty());
   for (const Range& range : ranges) {
     order_.push_back(&range);
   }

@@ -7,6 +7,7 @@
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/recovery.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -67,6 +68,7 @@ Stamp Acceptor::bound(const std::string& key, const Version& version) const {
 }
 
 Stamp Acceptor::bound(std::span<const std::string> keys, std::span<const KeyState> states) const {
+  KVF_AUDIT(states.empty() || states.size() == keys.size());
   Stamp highest;
   for (std::size_t i = 0; i < states.size(); ++i) {
     highest = std::max(highest, bound(keys[i], states[i].version));
@@ -97,6 +99,7 @@ Stamp Acceptor::promise(std::span<const std::string> keys, std::span<const KeySt
       rival = earlier.origin == ballot.origin ? rival : std::max(rival, earlier);
     }
     promised = {.ballot = std::max(promised.ballot, ballot), .rival = rival};
+    KVF_AUDIT(bound(keys[i], version) >= ballot);
     highest = std::max(highest, rival);
   }
   return highest;

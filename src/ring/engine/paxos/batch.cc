@@ -13,6 +13,7 @@
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -32,7 +33,9 @@ Batch::Batch(NodeContext& node, const Collaborators& collaborators, RecentKeys<H
       keys_(first.keys),
       created_at_(node.environment.now()),
       runs_alone_(first.runs_alone || first.commands.empty() || first.keys.size() > 1),
-      wants_digests_(first.commands.empty()) {}
+      wants_digests_(first.commands.empty()) {
+  KVF_CHECK(range_->is_own);
+}
 
 bool Batch::can_take(const Submit& request, const Demand& demand) const {
   const bool may_share =
@@ -43,6 +46,8 @@ bool Batch::can_take(const Submit& request, const Demand& demand) const {
 }
 
 void Batch::take(Submit request, Respond<SubmitReply> respond) {
+  KVF_CHECK(!is_started_);
+  KVF_AUDIT(clients_.empty() || can_take(request, demand_));
   clients_.push_back({std::move(respond), request.commands.size(), request.home});
   for (std::string& command : request.commands) {
     bytes_ += command.size();
@@ -56,6 +61,7 @@ void Batch::take(Submit request, Respond<SubmitReply> respond) {
 }
 
 void Batch::start(base::Callback<void()> on_end) {
+  KVF_CHECK(!is_started_ && !clients_.empty());
   is_started_ = true;
   on_end_ = std::move(on_end);
   replies_.resize(commands_.size());
@@ -126,6 +132,7 @@ void Batch::prepare_anew() {
              .view = layout_ == node_.roster.layout() ? node_.peers.view(*range_) : 0,
              .generation = ballot_.generation,
              .prepared_at = node_.environment.now()};
+  KVF_AUDIT(ballot_.version.stamp > abandoned_);
   prepare(
       node_, puller_, *range_,
       {.demand = demand_,
@@ -195,6 +202,9 @@ void Batch::on_prepared(Prepared prepared) {
 }
 
 void Batch::execute(bool runs_commands) {
+  KVF_CHECK(runs_commands || executed_as_);
+  KVF_CHECK(slots_.size() == commands_.size());
+  KVF_AUDIT(base_.size() == keys_.size());
   const bool is_overwrite = runs_commands && are_overwrites_ && commands_.size() == 1;
   // A Version::count of 0 marks a value that does not depend on the key's earlier value, as after
   // SET. If a competing leader finds this version above that of its own unconfirmed write, it knows
@@ -330,6 +340,7 @@ void Batch::try_again(base::Millis pause) {
 void Batch::finish(Outcome outcome) {
   // A client may repeat a request that is reported as NotExecuted, so that outcome must be certain.
   KVF_CHECK(outcome != Outcome::NotExecuted || !executed_as_);
+  KVF_CHECK(on_end_);
   const bool is_done = outcome == Outcome::Done;
   for (const std::string& key : keys_) {
     if (is_done && executed_as_) {

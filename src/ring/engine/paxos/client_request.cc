@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
@@ -42,6 +43,7 @@ void ClientRequest::give_up_unreachable() {
 }
 
 void ClientRequest::answer(Outcome outcome, std::string reply) {
+  KVF_CHECK(!is_answered());
   std::exchange(done_, {})({.outcome = outcome, .reply = std::move(reply)});
 }
 

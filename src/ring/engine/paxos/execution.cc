@@ -8,6 +8,7 @@
 #include "ring/engine/paxos/locked_operation.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -28,6 +29,7 @@ class ExecuteOperation final : public LockedOperation {
       : LockedOperation(node, replica, acceptor), execution_(execution), done_(std::move(done)) {}
 
   void run() {
+    KVF_AUDIT(execution_.expected.size() == execution_.keys.size());
     const bool has_digest = std::ranges::any_of(
         execution_.expected, [](const KeyState& state) { return state.digest != 0; });
     start(execution_.keys, has_digest ? Detail::WithDigest : Detail::WithExpiry, Admission::Pulled);

@@ -4,6 +4,8 @@
 
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/engine/state/validation.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -11,6 +13,7 @@ LockedOperation::LockedOperation(NodeContext& node, LocalReplica& replica, Accep
     : node_(node), replica_(replica), acceptor_(acceptor), generation_(node.state.generation()) {}
 
 void LockedOperation::start(std::span<const std::string> keys, Detail detail, Admission least) {
+  KVF_AUDIT(are_distinct_keys(keys));
   keys_ = keys;
   acceptor_.admit(keys, [this, self = shared_from_this(), detail, least](Admission admission) {
     admission_ = admission;
@@ -23,8 +26,10 @@ void LockedOperation::start(std::span<const std::string> keys, Detail detail, Ad
 }
 
 void LockedOperation::inspect(Detail detail) {
+  KVF_AUDIT(replica_.locks().are_locked(keys_));
   detail_ = detail;
   node_.store.inspect(keys_, detail, [this, self = shared_from_this()](Inspection&& found) {
+    KVF_AUDIT(found.outcome != StoreOutcome::Done || found.keys.size() == keys_.size());
     if (found.outcome == StoreOutcome::Done && is_current()) {
       states_ = std::move(found.keys);
       proceed();

@@ -8,6 +8,7 @@
 #include "ring/engine/paxos/update_sender.h"
 #include "ring/engine/repair/hint_sender.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -215,6 +216,7 @@ class Overwrite final : public ClientRequest {
 
 void coordinate_overwrite(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
                           Operation operation, OperationHandler done) {
+  KVF_AUDIT(operation.kind == Operation::Kind::Overwrite && operation.keys.size() == 1);
   std::make_shared<Overwrite>(node, update_sender, hint_sender, std::move(operation),
                               std::move(done))
       ->run();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/state/node_context.h"
 
 namespace kvferry::convergence {
@@ -14,6 +15,7 @@ Poll::Poll(NodeContext& node, const Range& range, const Demand& demand,
       tally_(range, demand, node.settings.has(Safeguard::EqualViews)),
       straggler_wait_(std::move(straggler_wait)),
       done_(std::move(done)) {
+  KVF_CHECK(straggler_wait_.size() == range.owners.size());
   straggler_wait_.front() = StragglerWait::Required;
 }
 

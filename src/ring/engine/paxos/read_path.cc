@@ -5,11 +5,13 @@
 #include <tuple>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/paxos/client_request.h"
 #include "ring/engine/paxos/ports.h"
 #include "ring/engine/paxos/update_sender.h"
 #include "ring/engine/repair/hint_sender.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -335,6 +337,7 @@ class QuorumRead final : public ClientRequest {
 
 void coordinate_read(NodeContext& node, UpdateSender& update_sender, HintSender& hint_sender,
                      const LogFacts& logs, Operation operation, OperationHandler done) {
+  KVF_AUDIT(operation.kind == Operation::Kind::Read);
   if (operation.level == ring::Consistency::DcOne) {
     std::make_shared<NearestRead>(node, logs, std::move(operation), std::move(done))->run();
   } else {

@@ -8,6 +8,7 @@
 #include "ring/engine/paxos/ports.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/status_exchange.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -189,6 +190,7 @@ UpdateSender::UpdateSender(NodeContext& node, const StatusExchange& status_excha
     : node_(node), status_exchange_(status_exchange), logs_(logs) {}
 
 void UpdateSender::submit(Operation operation, const Stamp& abandoned, OperationHandler done) {
+  KVF_AUDIT(!operation.keys.empty());
   const auto open = open_.find(operation.keys.front());
   if (open != open_.end() && open->second->can_take(operation)) {
     open->second->take(std::move(operation.command), abandoned, std::move(done));

@@ -4,6 +4,8 @@
 #include <numeric>
 #include <utility>
 
+#include "core/base/check.h"
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -68,6 +70,10 @@ LogLayout::LogLayout(std::shared_ptr<const Layout> layout_in, std::string orderi
         logged.voters.push_back(owner.id);
       }
     }
+    KVF_CHECK(!logged.voters.empty());
+    // The voters are the first members.
+    KVF_AUDIT(std::ranges::equal(
+        logged.voters, std::span(logged.members).first(logged.voters.size()), {}, {}, &Owner::id));
     logged.shape = hash_bytes(shape + encode(logged.voters) + encode(stamp));
   }
 }

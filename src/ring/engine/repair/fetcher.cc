@@ -6,6 +6,7 @@
 
 #include "ring/engine/repair/value_transfer.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -65,6 +66,8 @@ class PieceFetch : public std::enable_shared_from_this<PieceFetch> {
   /// Starts the transfer of the first value from the index `at` on that has further pieces. If
   /// there is none, this ends the fetch.
   void transfer_from(std::size_t at) {
+    KVF_AUDIT(cursors_.empty() || cursors_.size() == reply_.items.size());
+    KVF_AUDIT(facts_.empty() || facts_.size() == reply_.items.size());
     while (at < cursors_.size() &&
            (cursors_[at].empty() || reply_.items[at].outcome != Fetched::Outcome::Found)) {
       ++at;

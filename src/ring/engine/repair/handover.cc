@@ -8,6 +8,7 @@
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -85,6 +86,7 @@ bool Handover::is_valid() const {
 }
 
 void Handover::hand_over_from(std::uint32_t first) {
+  KVF_CHECK(is_running_);
   progress_.done = first;
   if (!is_valid() || first >= node_.records.segment_count()) {
     end(is_valid());
@@ -154,6 +156,7 @@ void Handover::erase(const std::vector<Record>& records, StepDone done) {
     // The new owners have confirmed that they have the write with `record.version`. A key that has
     // been written again since then must not be erased, because they may lack that later write.
     KVF_CHECK(!replica_.owns(record.key));
+    KVF_AUDIT(!replica_.is_complete(record.key));
     replica_.erase_if(
         record.key,
         [this, is_unchanged, version = record.version](const KeyState& state) {
@@ -166,6 +169,7 @@ void Handover::erase(const std::vector<Record>& records, StepDone done) {
 }
 
 void Handover::end(bool is_done) {
+  KVF_CHECK(is_running_);
   is_running_ = false;
   progress_.done = 0;
   if (!is_done) {

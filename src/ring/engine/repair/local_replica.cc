@@ -8,6 +8,7 @@
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -52,6 +53,8 @@ void LocalReplica::note_change(const std::string& key, const Version& before,
 }
 
 void LocalReplica::note_logged(std::string_view key, const Version& before, const Version& after) {
+  KVF_AUDIT(after.is_logged());
+  KVF_AUDIT(node_.side_lock.is_held_by(SideLock::Side::Logs));
   node_.records.note(key, before, after);
   node_.transfers.on_written(key);
   if (unrepairable_.count() != 0) {
@@ -62,8 +65,11 @@ void LocalReplica::note_logged(std::string_view key, const Version& before, cons
 void LocalReplica::write(const Write& write, Store::Done<Written> done) {
   // The caller must hold the locks. Otherwise a log or a repair could change a key between the
   // caller's check of the key's version and this write.
-  KVF_DCHECK(node_.side_lock.is_held_by(SideLock::Side::Keys));
-  KVF_DCHECK(write.keys.empty() || !locks_.is_free(write.keys.front()));
+  KVF_AUDIT(node_.side_lock.is_held_by(SideLock::Side::Keys));
+  KVF_AUDIT(locks_.are_locked(write.keys));
+  KVF_AUDIT(write.before.empty() || write.before.size() == write.keys.size());
+  KVF_AUDIT(std::ranges::all_of(
+      write.before, [&](const KeyState& before) { return before.version <= write.version; }));
   node_.store.write(write, [this, keys = write.keys, before = write.before, version = write.version,
                             done = std::move(done)](Written&& written) mutable {
     for (std::size_t i = 0; written.outcome == StoreOutcome::Done && i < keys.size(); ++i) {
@@ -109,6 +115,7 @@ void LocalReplica::after_install(const std::string& key, const Version& before,
 
 void LocalReplica::install(const std::string& key, const Version& before, const Item& item,
                            Store::Done<StoreOutcome> done) {
+  KVF_AUDIT(!locks_.is_free(key) || node_.side_lock.is_held_by(SideLock::Side::Logs));
   before_install(key, item);
   const Item tombstone{.version = item.version};
   node_.store.install(key, node_.known_flushes.covers(key, item.version.stamp) ? tombstone : item,
@@ -126,12 +133,13 @@ void LocalReplica::install_wave(std::vector<KeyedItem> items, std::span<const Ve
     Version before;
     Version after;
   };
+  KVF_CHECK(before.size() == items.size());
   std::vector<Change> changes;
   changes.reserve(items.size());
   for (std::size_t i = 0; i < items.size(); ++i) {
     // The key must still be locked. Otherwise an older value could overwrite a write that has
     // arrived since the caller read the key's version.
-    KVF_DCHECK(!locks_.is_free(items[i].key));
+    KVF_AUDIT(!locks_.is_free(items[i].key));
     before_install(items[i].key, items[i].item);
     if (node_.known_flushes.covers(items[i].key, items[i].item.version.stamp)) {
       // The copied value is older than a FLUSHDB that the sending replica has yet to apply, so
@@ -153,7 +161,7 @@ void LocalReplica::erase(const std::string& key, const Version& before,
                          Store::Done<StoreOutcome> done) {
   // The key must be locked, because the caller's decision to erase holds only while no other
   // operation can write the key.
-  KVF_DCHECK(!locks_.is_free(key));
+  KVF_AUDIT(!locks_.is_free(key));
   node_.store.erase(key, [this, key, before, done = std::move(done)](StoreOutcome outcome) mutable {
     if (outcome == StoreOutcome::Done) {
       note_change(key, before, {});
@@ -190,15 +198,11 @@ void LocalReplica::erase_if(const std::string& key,
   });
 }
 
-void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
-  struct Purging {
-    std::vector<Record> records;
-    StepDone done;
-    std::uint64_t generation;
-    std::vector<std::string> keys{};
-  };
-  // Sort the keys by hash, and drop duplicates. The locks need distinct keys, and a store is faster
-  // if keys with similar hashes are adjacent.
+namespace {
+
+/// Sorts the keys by hash, and drops duplicates. The locks need distinct keys, and a store is
+/// faster if keys with similar hashes are adjacent.
+std::vector<std::pair<std::uint64_t, Record*>> distinct_by_hash(std::span<Record> tombstones) {
   std::vector<std::pair<std::uint64_t, Record*>> by_hash;
   by_hash.reserve(tombstones.size());
   for (Record& record : tombstones) {
@@ -207,9 +211,21 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
   std::ranges::sort(by_hash);
   by_hash.erase(std::ranges::unique(by_hash, {}, [](const auto& one) { return one.first; }).begin(),
                 by_hash.end());
+  return by_hash;
+}
+
+}  // namespace
+
+void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
+  struct Purging {
+    std::vector<Record> records;
+    StepDone done;
+    std::uint64_t generation;
+    std::vector<std::string> keys{};
+  };
   const auto purging =
       std::make_shared<Purging>(Purging{{}, std::move(done), node_.state.generation()});
-  for (const auto& [hash, record] : by_hash) {
+  for (const auto& [hash, record] : distinct_by_hash(tombstones)) {
     purging->keys.push_back(purging->records.emplace_back(std::move(*record)).key);
   }
   const auto finish = [this, purging](StoreOutcome outcome) {

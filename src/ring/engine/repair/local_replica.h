@@ -52,8 +52,8 @@ class LocalReplica {
   /// `write.before` valid until `done` runs.
   void write(const Write& write, Store::Done<Written> done);
   /// Replaces a key with a copy from another replica. For install() and erase(), the caller must
-  /// hold the key's lock, and pass the key's present version as `before`. `done` never runs within
-  /// the call.
+  /// pass the key's present version as `before`. It must hold the key's lock, unless it is a log's
+  /// follower, which installs under the SideLock. `done` never runs within the call.
   void install(const std::string& key, const Version& before, const Item& item,
                Store::Done<StoreOutcome> done);
   /// Replaces several keys with copies from another replica, like install() for each of `items`.

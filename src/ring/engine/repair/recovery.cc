@@ -8,6 +8,7 @@
 #include "ring/engine/repair/round.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/phases.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -40,6 +41,8 @@ void Recovery::step() {
 }
 
 void Recovery::begin(RecoveryPlan plan) {
+  KVF_CHECK(!is_running());
+  KVF_AUDIT(node_.state.get().owned.contains(plan.places));
   if (node_.settings.has(Safeguard::Floor)) {
     node_.state.raise_floor(plan.floor);
   }
@@ -77,6 +80,7 @@ bool Recovery::is_valid(const Run& run) const {
 }
 
 void Recovery::run_step(const RunPtr& run) {
+  KVF_CHECK(run->step <= run->plan.steps.size() && run->rights.size() == run->plan.steps.size());
   round_ = {};
   const bool has_run_all = run->step == run->plan.steps.size();
   if (!is_valid(*run) || (has_run_all && run->has_gap)) {
@@ -265,6 +269,8 @@ void Recovery::finish(const RunPtr& run) {
   // From now on the replica counts toward quorums, so its store must not have lost data since the
   // recovery began.
   KVF_CHECK(is_valid(*run));
+  KVF_CHECK(!run->has_gap);
+  KVF_AUDIT(run == run_ && node_.state.get().owned.contains(run->plan.places));
   const RecoveryPlan& plan = run->plan;
   NodeState& state = node_.state.edit();
   const bool has_scanned_all =

@@ -5,11 +5,13 @@
 #include <memory>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/repair/tombstone_pressure.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -113,6 +115,7 @@ Sweeper::Block& Sweeper::block_of(const std::string& key) {
 }
 
 void Sweeper::sweep_from(std::size_t step) {
+  KVF_CHECK(is_running_);
   for (; step < blocks_.size(); ++step) {
     Block& block = blocks_[(first_block_ + step) % blocks_.size()];
     block.was_passed = !block.was_passed && node_.environment.now() < block.confirmed_until;
@@ -197,6 +200,9 @@ void Sweeper::examine(std::vector<Record> records, StepDone done) {
 }
 
 void Sweeper::propose(const Range& range, Purge purge, StepDone done) {
+  KVF_AUDIT(std::ranges::all_of(purge.tombstones, [this](const Record& one) {
+    return one.version.stamp <= node_.state.get().horizon;
+  }));
   const auto votes = std::make_shared<PurgeVotes>();
   votes->confirmations.resize(purge.tombstones.size());
   votes->purge = std::move(purge);
@@ -233,6 +239,7 @@ void Sweeper::on_confirmed(const Range& range, std::vector<Record> tombstones) {
       delayed.push_back(std::move(tombstone));
     }
   }
+  KVF_AUDIT(count_ >= at_once.size());
   count_ -= at_once.size();
   commit_later(range, std::move(at_once), {});
   const Settings& settings = node_.settings;
@@ -257,6 +264,7 @@ void Sweeper::commit_later(const Range& range, std::vector<Record> tombstones, b
 void Sweeper::commit_next() {
   while (!is_committing_ && !due_purges_.empty()) {
     DuePurge& due = due_purges_.front();
+    KVF_CHECK(pending_ >= due.tombstones.size());
     if (due.tombstones.empty() || !node_.state.is_current(due.generation) ||
         node_.layout().hash() != due.ring_hash) {
       pending_ -= due.tombstones.size();

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "core/base/callback.h"
+#include "core/base/check.h"
 
 namespace kvferry::convergence {
 
@@ -27,6 +28,7 @@ class Join : public std::enable_shared_from_this<Join> {
 
   /// Adds a step, and returns the function that the step must call exactly once with its success.
   auto branch() {
+    KVF_CHECK(open_ != 0);
     ++open_;
     return [join = shared_from_this()](bool has_succeeded) { join->close(has_succeeded); };
   }
@@ -34,6 +36,7 @@ class Join : public std::enable_shared_from_this<Join> {
   /// the last branch(). `done` runs once all steps have ended too, which may be before close()
   /// returns.
   void close(bool has_succeeded = true) {
+    KVF_CHECK(open_ != 0);
     has_succeeded_ = has_succeeded_ && has_succeeded;
     if (--open_ == 0) {
       std::exchange(done_, {})(has_succeeded_);

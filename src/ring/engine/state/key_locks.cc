@@ -41,6 +41,10 @@ bool KeyLocks::is_free(std::string_view key) const {
   return !queues_.contains(hash_bytes(key));
 }
 
+bool KeyLocks::are_locked(std::span<const std::string> keys) const {
+  return std::ranges::none_of(keys, [this](const std::string& key) { return is_free(key); });
+}
+
 void KeyLocks::grant(base::Callback<void()> run) {
   if (side_lock_ == nullptr) {
     run();
@@ -57,6 +61,7 @@ void KeyLocks::release(std::span<const std::string> keys) {
       queues_.erase(queue);
       continue;
     }
+    KVF_CHECK(queue->second.front()->missing != 0);
     if (--queue->second.front()->missing == 0) {
       ready_.push_back(queue->second.front());
     }

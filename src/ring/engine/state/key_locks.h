@@ -37,6 +37,7 @@ class KeyLocks {
   void release(std::span<const std::string> keys);
   /// Whether acquire() would not have to wait for another holder of `key`.
   bool is_free(std::string_view key) const;
+  bool are_locked(std::span<const std::string> keys) const;
   bool empty() const noexcept { return queues_.empty(); }
 
  private:

@@ -1,10 +1,12 @@
 #include "ring/engine/state/layout.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <tuple>
 #include <utility>
 
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -21,6 +23,10 @@ std::uint32_t nearest_rack(const ring::Ring& ring, const RosterEntry& self) {
                      rack.name != self.rack);
   };
   return static_cast<std::uint32_t>(std::ranges::min_element(racks, {}, distance) - racks.begin());
+}
+
+bool share_datacenter(const Owner& one, const Owner& other) {
+  return one.datacenter == other.datacenter;
 }
 
 }  // namespace
@@ -72,6 +78,7 @@ base::Result<std::shared_ptr<const Layout>> Layout::make(const ring::RingOptions
   std::shared_ptr<Layout> layout(new Layout);
   layout->ring_ = std::move(ring).value();
   layout->fill_ranges(ids, self);
+  KVF_AUDIT(layout->owned_.is_well_formed());
   layout->find_partners(id_of(self));
   std::ranges::sort(ids);
   layout->hash_ = hash_bytes(encode(ids));
@@ -90,6 +97,12 @@ void Layout::fill_ranges(std::span<const NodeId> ids, const RosterEntry& self) {
                               .datacenter = ring_->racks()[rack].datacenter,
                               .rack = rack});
     }
+    // The first owner is in this node's rack, so no other owner can be this node.
+    KVF_AUDIT(range.find(own_id) == nullptr || range.owners.front().id == own_id);
+    // The quorums of a range count on its owners being grouped by datacenter.
+    KVF_AUDIT(
+        std::cmp_equal(std::ranges::distance(range.owners | std::views::chunk_by(share_datacenter)),
+                       ring_->datacenters().size()));
     range.is_own = range.owners.front().id == own_id;
   }
   std::uint64_t first = 0;

@@ -9,6 +9,7 @@
 #include "ring/engine/state/ports.h"
 #include "ring/log/entry.h"
 #include "ring/members/members.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -264,6 +265,7 @@ void LocalState::set_withdrawn(bool is_withdrawn) {
 }
 
 void LocalState::end_doubt(std::string_view cause) {
+  KVF_AUDIT(doubt().exists());
   edit().doubts.own = {};
   has_failed_copy_ = false;
   is_only_empty_ = false;
@@ -429,11 +431,17 @@ void LocalState::write_state() {
   is_saving_ = true;
   state_.ceiling = std::max(state_.ceiling, promised_);
   const NodeState stored = stored_form();
+  // The node votes only on keys that it owns, and hands over only keys that it does not own.
+  KVF_AUDIT(stored.owned.contains(stored.complete));
+  KVF_AUDIT(!stored.owned.overlaps(stored.outgoing));
+  // The next process would take a state that it cannot parse for a loss of data.
+  KVF_AUDIT(parse_node_state(serialize(stored)).has_value());
   const Mark mark = stored.trace ? Mark{stored.incarnation, stored.trace->own.back()} : Mark();
   node_.store.save(serialize(stored),
                    [this, mark, ceiling = state_.ceiling, generation = generation_,
                     began = node_.environment.now(),
                     waiters = std::exchange(save_waiters_, {})](StoreOutcome outcome) mutable {
+                     KVF_CHECK(is_saving_);
                      is_saving_ = false;
                      node_.timeouts.note_save(began, node_.environment.now(), true);
                      const bool is_saved = outcome == StoreOutcome::Done && is_current(generation);
@@ -468,7 +476,8 @@ void LocalState::lose_data(std::string_view reason) {
   }
   ++generation_;
   NodeState& state = edit();
-  state.incarnation = node_.clock.next();
+  const Stamp earlier = std::exchange(state.incarnation, node_.clock.next());
+  KVF_AUDIT(state.incarnation > earlier);
   state.complete = {};
   intact_outgoing_ = {};
   state.log = {.phase = state.is_solo ? LogPhase::Off : state.log.phase};
@@ -611,6 +620,7 @@ void LocalState::enter_epoch(const Stamp& epoch, NodeId peer) {
 }
 
 void LocalState::wipe() {
+  KVF_CHECK(has_loaded_);
   node_.log(base::LogLevel::Warning,
             epoch_.is_zero() ? "the node empties its store"
                              : "the ring was flushed, so the node empties its store",
@@ -642,7 +652,7 @@ void LocalState::on_wiped(const Stamp& epoch, StoreOutcome outcome) {
   }
   // `epoch` is the FLUSHALL for which the store has just been emptied. It must not be later than
   // `epoch_`, which the node's messages report as the latest FLUSHALL.
-  KVF_DCHECK(epoch <= epoch_);
+  KVF_AUDIT(epoch <= epoch_);
   state_.epoch = epoch;
   knows_store_epoch_ = true;
   if (epoch != epoch_) {
@@ -670,6 +680,8 @@ void LocalState::raise_floor(const Stamp& stamp) {
 /// ceiling. After a restart the replica votes for no ballot below the saved ceiling. Ballots are
 /// timestamps, and the ceiling is saved ahead of the clock, so that few promises wait for a save.
 void LocalState::secure_promise(const Stamp& ballot, Done done) {
+  KVF_CHECK(floor_ <= promised_);
+  KVF_AUDIT(!is_ready() || saved_ceiling_ <= state_.ceiling);
   promised_ = std::max(promised_, ballot);
   if (Stamp::at(ballot.unix_ms() + (kCeilingLead.count() / 2)) > state_.ceiling) {
     edit().ceiling = Stamp::at(ballot.unix_ms() + kCeilingLead.count());

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/base/check.h"
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/node_runtime.h"
 #include "ring/members/members.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -266,6 +266,8 @@ std::uint64_t Peers::incarnations_hash() {
 
 View Peers::view(const Range& range) {
   const Layout& layout = node_.layout();
+  KVF_AUDIT(range.index < layout.ranges().size() &&
+            layout.ranges()[range.index].places == range.places);
   if (views_.empty() || views_ring_hash_ != layout.hash()) {
     views_.assign(layout.ranges().size(), 0);
     views_ring_hash_ = layout.hash();

@@ -9,6 +9,7 @@
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/node_runtime.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -69,6 +70,8 @@ void RecordIndex::follow_layout() {
 
 void RecordIndex::rebuild_from(std::uint32_t first, std::uint64_t rebuild) {
   if (first >= segment_count()) {
+    KVF_AUDIT(std::ranges::min(counts_) >= 0);
+    KVF_AUDIT(count_ == std::reduce(counts_.begin(), counts_.end(), std::int64_t{0}));
     is_built_ = true;
     are_counts_exact_ = true;
     node_.wake();
@@ -125,6 +128,7 @@ bool RecordIndex::is_below(const std::string& key, const Stamp& stamp) const {
 }
 
 std::uint64_t RecordIndex::latest() const {
+  KVF_AUDIT(is_valid());
   return std::ranges::max(latest_);
 }
 
@@ -208,6 +212,7 @@ std::uint32_t RecordIndex::step_at(std::uint32_t first) const {
 }
 
 void RecordIndex::list_from(std::uint32_t first, std::uint32_t count, Listed done) {
+  KVF_AUDIT(first <= segment_count());
   std::vector<std::uint16_t> segments(std::min(count, segment_count() - first));
   std::iota(segments.begin(), segments.end(), static_cast<std::uint16_t>(first));
   list(segments, std::move(done));
@@ -216,6 +221,7 @@ void RecordIndex::list_from(std::uint32_t first, std::uint32_t count, Listed don
 /// Adds the writes that happened during a listing to its result, `records`. It then recomputes the
 /// counts and digests of the listed segments from that result.
 void RecordIndex::finish_listing(const OpenListing& listing, std::vector<Record>& records) {
+  KVF_AUDIT(std::ranges::is_sorted(listing.segments));
   const unsigned bits = node_.settings.segment_bits;
   // Drop the records that were overwritten during the listing. Also drop any record that belongs to
   // another segment, which only a damaged store can return.
@@ -253,6 +259,7 @@ std::vector<std::uint64_t> RecordIndex::children(NodeId peer, unsigned depth,
     return {};
   }
   const std::size_t width = segment_count() >> ((depth + 1) * kFanOutBits);
+  KVF_AUDIT(width != 0);
   std::vector<std::uint64_t> children;
   children.reserve(nodes.size() * kFanOut);
   for (const std::size_t node : nodes) {

@@ -23,6 +23,7 @@
 
 #include "core/base/callback.h"
 #include "ring/engine/state/layout.h"
+#include "ring/model/audit.h"
 #include "ring/model/store.h"
 
 namespace kvferry::convergence {
@@ -70,6 +71,7 @@ class RecordIndex {
   /// Whether the key may have a write that bypassed the replicated log, with a version timestamp of
   /// `time` or later. REQUIRES: is_valid().
   bool may_be_unordered(std::string_view key, std::uint64_t time) const {
+    KVF_AUDIT(is_valid());
     return latest_unordered_ >= time &&
            latest_unordered_by_group_.at(hash_bytes(key) % kStampGroups) >= time;
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -106,6 +107,7 @@ base::Result<std::shared_ptr<const Layout>> Roster::lay_out_without(NodeId membe
 }
 
 base::Result<Roster::Change> Roster::replace(Members members, std::uint64_t hash, PlaceSet missed) {
+  KVF_AUDIT(members.contains(self_));
   if (hash == 0) {
     for (const auto& [id, member] : members) {
       hash = hash_bytes(encode(member.entry), hash);

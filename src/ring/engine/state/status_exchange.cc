@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/state/local_state.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/phases.h"
 #include "ring/engine/state/ports.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -141,6 +143,7 @@ void StatusExchange::withhold_list_until_saved(std::uint64_t old_hash) {
     saved_roster_hash_ = old_hash;
   }
   node_.state.save([this](bool /*is_saved*/) {
+    KVF_CHECK(unsaved_lists_ != 0);
     --unsaved_lists_;
     node_.announce();
   });
@@ -239,6 +242,8 @@ bool StatusExchange::has_late_exchange() const {
 void StatusExchange::on_exchanged(NodeId id, bool was_stopping, Status* reply) {
   Peer& peer = node_.peers.at(id);
   const base::SteadyTime now = node_.environment.now();
+  // At most one Status to a peer is unanswered.
+  KVF_AUDIT(peer.asked_at.has_value());
   const base::SteadyTime asked_at = peer.asked_at.value_or(now);
   const auto took = std::chrono::floor<base::Millis>(now - asked_at);
   peer.asked_at.reset();
@@ -384,6 +389,7 @@ void StatusExchange::note_incompatible(NodeId sender, NodeStatus status,
 }
 
 void StatusExchange::absorb(NodeId sender, NodeStatus status) {
+  KVF_AUDIT(sender != node_.self() && node_.roster.find(sender) != nullptr);
   Peer& peer = node_.peers.at(sender);
   const std::optional<NodeStatus>& last = peer.status;
   // Ignore a status that is older than the last one from the same process. Requests and replies

@@ -7,6 +7,7 @@
 #include "ring/engine/state/node_runtime.h"
 #include "ring/engine/state/peers.h"
 #include "ring/engine/state/ports.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -65,6 +66,7 @@ bool is_clock_jump(std::int64_t difference_ms) {
 
 void StatusSchedule::follow_roster() {
   distant_.assign(node_.roster.others().begin(), node_.roster.others().end());
+  KVF_AUDIT(std::ranges::is_sorted(distant_));
   for (const NodeId partner : node_.layout().partners()) {
     std::erase(distant_, partner);
   }

@@ -4,6 +4,7 @@
 #include <array>
 #include <cstring>
 
+#include "ring/model/audit.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
 
@@ -86,7 +87,14 @@ void append_segment_name(std::string& out, std::uint32_t segment) {
   out += RecordText().add_segment_name(segment).text();
 }
 
+bool are_in_one_database(std::span<const std::string> keys) {
+  return std::ranges::all_of(keys, [keys](const std::string& key) {
+    return database_of(key) == database_of(keys.front());
+  });
+}
+
 void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash) {
+  KVF_AUDIT(key_hash == hash_bytes(key));
   RecordText head;
   head.add("*3\r\n$4\r\nHGET\r\n").add_segment_name(segment_of_hash(key_hash)).add_length_of(key);
   out.append(head.text()).append(key).append("\r\n");

@@ -42,6 +42,7 @@ constexpr std::uint32_t segment_of_hash(std::uint64_t key_hash) noexcept {
 /// Appends, as a bulk string, the name of the Redis hash that holds the versions of the keys in
 /// `segment`, such as "kvf:17".
 void append_segment_name(std::string& out, std::uint32_t segment);
+bool are_in_one_database(std::span<const std::string> keys);
 /// Appends the HGET that reads the version of `key`. `key_hash` must be hash_bytes(key).
 void append_record_read(std::string& out, std::string_view key, std::uint64_t key_hash);
 /// Appends the command `name`, HMGET or HDEL, for the versions of `keys`. Consecutive keys whose

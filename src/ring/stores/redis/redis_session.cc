@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -26,7 +27,7 @@ void RedisSession::expect(std::size_t count, base::Millis extra_time,
                                    finish = std::move(done)]() mutable {
     // No batch of the replicated log may be running. Between a batch's round trips, the stored
     // versions of its keys may be wrong, and other operations must not see them.
-    KVF_DCHECK(reservations_ == 0);
+    KVF_AUDIT(reservations_ == 0);
     prepare_();
     reserved().send(commands);
     reserved().expect(count, extra_time, std::move(finish));
@@ -46,7 +47,7 @@ void RedisSession::release() {
   KVF_CHECK(reservations_ > 0);
   // No caller may be between send() and expect() here. Its group of commands would be sent in two
   // parts, and other commands could come in between.
-  KVF_DCHECK(unsent_.empty());
+  KVF_AUDIT(unsent_.empty());
   --reservations_;
   while (!waiters_.empty() && (reservations_ == 0 || waiters_.front().reserves)) {
     Waiter next = std::move(waiters_.front());

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "core/protocol/redis_commands/command_table.h"
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
@@ -63,11 +65,15 @@ void RedisWrites::Change::finish(Written written) {
 }
 
 void RedisWrites::Batch::add_key(std::string_view name, const KeyState& before, bool is_probed) {
+  // A key may have only one write or install in flight.
+  KVF_AUDIT(
+      std::ranges::none_of(keys, [&](const ChangedKey& key) { return name_of(key) == name; }));
   keys.push_back({.name = {names.size(), name.size()}, .before = before, .is_probed = is_probed});
   names += name;
 }
 
 std::vector<Record> RedisWrites::Batch::new_records() const {
+  KVF_CHECK(changes.size() == 1);
   std::vector<Record> records;
   records.reserve(keys.size());
   for (const ChangedKey& key : keys) {
@@ -90,6 +96,7 @@ std::unique_ptr<RedisWrites::Batch> RedisWrites::Batch::extract(Change& change) 
 }
 
 std::string RedisWrites::Batch::merged_sets() const {
+  KVF_AUDIT(std::ranges::all_of(changes, &Change::is_plain_set));
   constexpr std::size_t kHeadBytes = std::string_view("*3\r\n$3\r\nSET\r\n").size();
   std::string command;
   append_array_header(command, 1 + (2 * changes.size()));
@@ -114,6 +121,7 @@ std::size_t RedisWrites::Batch::append_records(std::string& out) const {
     }
     return keys.size();
   }
+  KVF_CHECK(keys.size() == changes.size());
   std::size_t count = 0;
   for (std::size_t at = 0; at < keys.size(); ++count) {
     const std::uint32_t segment = segment_of(name_of(keys[at]));
@@ -135,6 +143,7 @@ std::size_t RedisWrites::Batch::append_records(std::string& out) const {
 RedisWrites::Change& RedisWrites::begin_change(Kind kind, const Version& version,
                                                std::span<const std::string> keys) {
   const std::uint32_t database = database_of(keys.front());
+  KVF_AUDIT(are_in_one_database(keys));
   if (batch_->database != database || batch_->commands.size() >= kTransactionBytesMax ||
       batch_->changes.size() >=
           (kind == Kind::Install ? kTransactionInstallsMax : kTransactionChangesMax)) {
@@ -231,6 +240,7 @@ void RedisWrites::take_records(Batch& batch, Replies& replies) {
 }
 
 void RedisWrites::send(std::unique_ptr<Batch> batch) {
+  KVF_CHECK(!batch->changes.empty());
   std::size_t count = ask_for_records(*batch) + 4;
   RedisSession& session = link_.session;
   scratch_ = "*1\r\n$5\r\nMULTI\r\n";
@@ -401,6 +411,7 @@ void RedisWrites::on_aborted(Batch& batch, Replies replies) {
 }
 
 void RedisWrites::on_refused(Batch& batch, Replies replies) {
+  KVF_CHECK(batch.changes.size() == 1);
   Change& change = batch.changes.front();
   const auto first_error = std::ranges::find_if(replies.all, is_redis_error);
   const auto position = static_cast<std::size_t>(first_error - replies.all.begin());
@@ -427,6 +438,7 @@ void RedisWrites::on_refused(Batch& batch, Replies replies) {
 }
 
 void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
+  KVF_CHECK(batch->changes.front().is_removal);
   std::string script;
   append_forced_change(script, link_, batch->new_records(), true);
   link_.session.send(script);
@@ -447,6 +459,7 @@ void RedisWrites::force_removal(std::unique_ptr<Batch> batch) {
 }
 
 std::optional<std::size_t> RedisWrites::find_growing_command(const Batch& batch) {
+  KVF_CHECK(batch.changes.size() == 1);
   const Change& change = batch.changes.front();
   // A write without commands gives existing, unversioned keys their first version. That needs
   // memory for the versions.
@@ -523,6 +536,7 @@ void RedisWrites::on_ran_without_transaction(Batch& batch, Replies replies) {
 // back, so the server has stored the new versions anyway. Until the old versions are back,
 // RedisLink::decode_record() reports them in place of the new ones.
 void RedisWrites::restore_records(std::unique_ptr<Batch> batch, std::string_view error) {
+  KVF_CHECK(batch->changes.size() == 1);
   Change& change = batch->changes.front();
   if (change.kind == Kind::Install || !link_.session.is_open()) {
     spoil(*batch, change);

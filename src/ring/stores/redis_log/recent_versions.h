@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ring/model/audit.h"
 #include "ring/model/version.h"
 
 namespace kvferry::convergence {
@@ -25,12 +26,14 @@ class RecentVersions {
   /// Returns the cached version of `key`, or null. The pointer is valid until the cache changes. In
   /// all functions of this class, `hash` must be hash_bytes(key).
   const Version* find(std::string_view key, std::uint64_t hash) const noexcept {
+    KVF_AUDIT(hash == hash_bytes(key));
     const Place* const place = places_.empty() ? nullptr : &places_[hash % kRecentVersionsMax];
     return place != nullptr && place->era == era_ && place->hash == hash && place->key == key
                ? &place->version
                : nullptr;
   }
   void put(std::string_view key, std::uint64_t hash, const Version& version) {
+    KVF_AUDIT(hash == hash_bytes(key));
     if (key.size() <= kRecentKeyBytesMax) {
       places_.resize(kRecentVersionsMax);
       Place& place = places_[hash % kRecentVersionsMax];

@@ -9,6 +9,7 @@
 #include "core/base/number_text.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
+#include "ring/model/audit.h"
 #include "ring/model/backup.h"
 #include "ring/model/report.h"
 #include "ring/model/timeouts.h"
@@ -360,6 +361,7 @@ ValueForm ValueForm::of(const RedisLink& link, const LoadOptions& load_options,
 
 void append_wave_load(std::string& out, const RedisLink& link, const ValueForm& form,
                       std::span<const std::string> keys, std::size_t room) {
+  KVF_AUDIT(are_in_one_database(keys));
   const std::string script = std::string(kStreamScript) + "local function load(ARGV)" +
                              std::string(kLoadScript) + " end" + std::string(kLoadWaveScript);
   const Decimal database(link.server_database(database_of(keys.front())));

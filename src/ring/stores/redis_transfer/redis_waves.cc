@@ -11,6 +11,7 @@
 #include <string_view>
 #include <utility>
 
+#include "ring/model/audit.h"
 #include "ring/model/timeouts.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/resp_text.h"
@@ -156,6 +157,7 @@ class RedisWaveLoad : public std::enable_shared_from_this<RedisWaveLoad> {
 
   /// Appends a GETRANGE for each key, or one MGET for all. The `keys` must be in one database.
   void ask_for_strings(Reader reader, std::span<const std::string> keys) {
+    KVF_AUDIT(are_in_one_database(keys));
     if (reader == Reader::GetRange) {
       std::string range;
       append_bulk(range, "0");

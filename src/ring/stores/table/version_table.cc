@@ -7,6 +7,7 @@
 
 #include "core/base/check.h"
 #include "core/base/shrink.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -131,6 +132,7 @@ std::optional<TableEntry> VersionTable::put(std::string_view key, const TableEnt
     grow_by(segment.slots, 1);
     grow_by(segment.entries, kEntryHeadBytes + key.size());
     segment.slots.back() = {static_cast<std::uint32_t>(hash), static_cast<std::uint32_t>(offset)};
+    KVF_AUDIT(std::ranges::is_sorted(segment.slots, {}, &Slot::offset));
     key.copy(segment.entries.data() + offset + kEntryHeadBytes, key.size());
     bytes_ += cost_of(key);
   }
@@ -159,6 +161,7 @@ void VersionTable::erase(std::string_view key) {
     base::shrink(segment.entries);
     base::shrink(segment.slots);
   }
+  KVF_CHECK(bytes_ >= cost_of(key));
   bytes_ -= cost_of(key);
 }
 

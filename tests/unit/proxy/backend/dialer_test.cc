@@ -32,7 +32,9 @@ class DialerTest : public testing::TestWithParam<test::Engine>,
     stream->write("hello");
     accepted_.push_back(std::move(stream));
   }
-  void on_data(std::string_view bytes) override { is_open_ = dialer_.feed(bytes, std::ref(consume_)); }
+  void on_data(std::string_view bytes) override {
+    is_open_ = dialer_.feed(bytes, std::ref(consume_));
+  }
   void on_closed(int /*error*/) override { events_.emplace_back("closed"); }
   void on_wait_over() override { events_.emplace_back("wait over"); }
   void on_too_slow() override { events_.emplace_back("too slow"); }

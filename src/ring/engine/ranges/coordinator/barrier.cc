@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "ring/engine/state/node_context.h"
+#include "ring/engine/state/validation.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -43,6 +45,7 @@ struct Barrier {
 void find_unordered_writes(NodeContext& node, std::vector<std::string> keys,
                            ring::Consistency level, DatacenterSet datacenters,
                            base::Callback<void(std::optional<std::vector<Record>>&&)> done) {
+  KVF_AUDIT(are_distinct_keys(keys) && node.layout().common_range(keys) != nullptr);
   const Range& range = node.layout().range_of(keys.front());
   const Demand demand{.datacenters = datacenters};
   const auto barrier =

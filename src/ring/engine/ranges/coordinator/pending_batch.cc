@@ -18,6 +18,7 @@
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/state/join.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 #include "ring/model/compound.h"
 #include "ring/model/key_weight.h"
 
@@ -31,7 +32,9 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
         node_(runner.node_),
         batch_(std::move(batch)),
         done_(std::move(done)),
-        began_(node_.environment.now()) {}
+        began_(node_.environment.now()) {
+    KVF_AUDIT(batch_.size() != 0);
+  }
 
   void run() {
     range_ = nullptr;
@@ -265,6 +268,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void forward(NodeId proxy) {
+    KVF_AUDIT(proxy != 0);
     if (batch_.waiter != nullptr) {
       batch_.waiter->proxy = proxy;
     }
@@ -302,6 +306,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void submit(std::vector<Record> needs) {
+    KVF_CHECK(range_ != nullptr);
     log::Submission submission{.is_read = batch_.is_read(),
                                .is_bulk = !is_dc_one(),
                                .home = range_->range->owners.front().id,
@@ -436,6 +441,7 @@ class BatchRunner::PendingBatch final : public log::PendingSubmission,
   }
 
   void answer() {
+    KVF_AUDIT(results_.size() == batch_.size());
     BatchResult result{.stopped_at = stopped_at_};
     for (const auto& [outcome, reply] : results_) {
       Encoder(result.replies).put(reply);

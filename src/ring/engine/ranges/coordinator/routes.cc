@@ -8,6 +8,7 @@
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replica/range_logs.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -63,6 +64,7 @@ void Routes::await_open_batches(base::SteadyTime end, base::Callback<void()> don
 }
 
 Route& Routes::route_of(const LogRange& range) {
+  KVF_AUDIT(directory_.layout()->find(range.shape) != nullptr);
   std::unique_ptr<Route>& route = routes_[range.shape];
   if (route == nullptr) {
     route = std::make_unique<Route>(node_, transport_, range, directory_.tuning(),
@@ -145,6 +147,7 @@ void Routes::step() {
 }
 
 void Routes::drop_finished() {
+  KVF_AUDIT(by_ballot_.size() == routes_.size() + retired_.size());
   const auto is_over = [](const Route& route) {
     return route.retired_at && route.submitter.is_idle() && !route.is_touched;
   };

@@ -11,6 +11,7 @@
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/repair/round.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -56,7 +57,10 @@ Founder::Founder(NodeContext& node, const Collaborators& collaborators,
       on_founded_(std::move(on_founded)),
       layout_(std::move(layout)),
       range_(range),
-      generation_(node.state.generation()) {}
+      generation_(node.state.generation()) {
+  KVF_AUDIT(layout_->find(range.shape) == &range &&
+            std::ranges::contains(range.voters, node.self()));
+}
 
 void Founder::force() {
   is_forced_ = true;
@@ -309,6 +313,7 @@ base::Millis Founder::await_election() {
 }
 
 void Founder::on_trial(const SurveyResult& result) {
+  KVF_CHECK(stage_ == Stage::Trial);
   const LogTuning& tuning = node_.settings.log;
   Stamp promise;
   // If a present owner has promised a ballot above the existing log's, that log counts as unable to
@@ -354,6 +359,7 @@ void Founder::on_trial(const SurveyResult& result) {
     node_.clock.observe(promise);
     stage_ = Stage::Founding;
     ballot_ = node_.clock.next();
+    KVF_AUDIT(ballot_ > promise);
     node_.wake();
     survey(ballot_, &Founder::on_promised);
   }
@@ -363,6 +369,7 @@ void Founder::on_trial(const SurveyResult& result) {
 /// and to report its position. With enough replies, those logs can commit no further entry, so the
 /// positions show which replica has the latest data.
 void Founder::on_promised(const SurveyResult& result) {
+  KVF_CHECK(stage_ == Stage::Founding);
   plan_ = plan_founding(result, node_.settings);
   const bool is_outbid = std::ranges::any_of(
       result.replies, [this](const auto& one) { return one.second.promise != ballot_; });
@@ -390,6 +397,7 @@ void Founder::on_promised(const SurveyResult& result) {
 }
 
 void Founder::copy_from(std::size_t index) {
+  KVF_CHECK(stage_ == Stage::Founding && index <= plan_.sources.size());
   if (!is_valid() || index == plan_.sources.size()) {
     survey({}, &Founder::on_checked);
     return;
@@ -412,6 +420,7 @@ void Founder::copy_from(std::size_t index) {
 /// log's creation if each of those nodes confirms that the new log is still the latest one that it
 /// has promised to join. No other log can then have changed their data during the copy.
 void Founder::on_checked(const SurveyResult& result) {
+  KVF_CHECK(stage_ == Stage::Founding);
   const auto is_unchanged = [&](const FoundingPlan::Source& source) {
     const auto reply = result.replies.find(source.node);
     return reply != result.replies.end() && reply->second.promise == ballot_;

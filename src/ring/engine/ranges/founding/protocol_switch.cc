@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/founding/failover.h"
 #include "ring/engine/ranges/log_directory.h"
 #include "ring/engine/repair/anti_entropy.h"
@@ -92,6 +93,7 @@ void ProtocolSwitch::begin() {
 }
 
 void ProtocolSwitch::enter(LogPhase phase) {
+  KVF_CHECK(phase >= this->phase());
   if (phase != this->phase()) {
     node_.state.edit().log.phase = phase;
     node_.announce();
@@ -124,6 +126,7 @@ OperationHandler ProtocolSwitch::await(OperationHandler done) {
   }
   ++awaited_;
   return [this, done = std::move(done)](OperationResult&& result) mutable {
+    KVF_CHECK(awaited_ != 0);
     if (--awaited_ == 0 && phase() == LogPhase::Draining) {
       node_.wake();
     }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "ring/model/audit.h"
 #include "ring/model/codec.h"
 
 namespace kvferry::convergence {
@@ -146,6 +147,7 @@ Stamp promise_at(const LogState& state, const PlaceSet& places) {
 }
 
 void raise_promise(LogState& state, const PlaceSet& places, const Stamp& ballot) {
+  KVF_AUDIT(ballot >= promise_at(state, places));
   take_places(state.promises, places);
   state.promises.push_back({ballot, places});
 }
@@ -170,6 +172,7 @@ void join_log(LogState& state, NodeId self, StoredReplica stored,
   // The node has promised to take no part in logs older than some timestamp (ballot), and must
   // never join such a log.
   KVF_CHECK(config.ballot >= promise_at(state, stored.places));
+  KVF_AUDIT(may_join(state, config, stored.places));
   const bool has_promised = promise_at(state, stored.places) == config.ballot;
   const bool is_intact = std::ranges::any_of(state.replicas, [&](const StoredReplica& earlier) {
     return earlier.places.overlaps(stored.places) &&

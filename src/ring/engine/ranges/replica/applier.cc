@@ -10,6 +10,7 @@
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/repair/puller.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 namespace {
@@ -23,6 +24,13 @@ void lower_deadline(Expiry& deadline, const Effect& effect, Expiry soon) {
       deadline = deadline == kPersistent ? key.expiry : std::min(deadline, key.expiry);
     }
   }
+}
+
+/// Whether `entries` are consecutive, and each has a higher time than the one before it.
+bool are_in_log_order(std::span<const log::Entry> entries) {
+  return std::ranges::adjacent_find(entries, [](const log::Entry& one, const log::Entry& next) {
+           return next.position.sequence != one.position.sequence + 1 || next.time <= one.time;
+         }) == entries.end();
 }
 
 }  // namespace
@@ -63,7 +71,8 @@ ReplayRules Applier::rules() const {
 void Applier::run(std::weak_ptr<void> owner, log::StoreOperation& operation, bool is_forced,
                   base::Callback<void()> done) {
   // Entries apply in order, so the earlier operation must have ended.
-  KVF_DCHECK(std::holds_alternative<Idle>(stage_));
+  KVF_CHECK(std::holds_alternative<Idle>(stage_));
+  KVF_AUDIT(are_in_log_order(operation.entries));
   operation_ = {.owner = std::move(owner),
                 .work = &operation,
                 .done = std::move(done),
@@ -160,6 +169,8 @@ void Applier::on_inspected(const Inspection& found) {
     finish(Outcome::Rejected);
     return;
   }
+  KVF_CHECK(!work().entries.empty());
+  KVF_AUDIT(found.keys.size() == stage->keys.size());
   const LogCopy order{.is_exact = true, .origin = origin_of(ballot_, work().hard_state.term)};
   FactsByKey facts;
   std::vector<Record> replaced;
@@ -237,6 +248,7 @@ void Applier::install(PlannedEffects effects) {
 
 void Applier::apply_effects(PlannedEffects effects) {
   const PlannedEffects& planned = stage_.emplace<Applying>(Applying{std::move(effects)}).effects;
+  KVF_AUDIT(planned.empty() || planned.size() == work().entries.size());
   steps_.clear();
   for (std::size_t i = 0; i < work().entries.size(); ++i) {
     const log::Entry& entry = work().entries[i];
@@ -249,7 +261,7 @@ void Applier::apply_effects(PlannedEffects effects) {
 void Applier::store() {
   // The log's writes do not lock their keys. The SideLock must therefore be keeping out all
   // operations that rely on key locks.
-  KVF_DCHECK(node_.side_lock.is_held_by(SideLock::Side::Logs));
+  KVF_AUDIT(node_.side_lock.is_held_by(SideLock::Side::Logs));
   const bool is_exact = std::holds_alternative<Applying>(stage_);
   hard_state_ = work().hard_state;
   if (!is_exact) {
@@ -260,7 +272,7 @@ void Applier::store() {
   Encoder(hard_state_bytes_).put(hard_state_);
   // If the store has lost data since this replica started, saving a log position would wrongly
   // claim that the store has the data up to that position.
-  KVF_DCHECK(node_.state.generation() == generation_);
+  KVF_AUDIT(node_.state.generation() == generation_);
   // The deadline is the earliest expiry time of the keys that the entries update. After the
   // deadline, the store refuses the entries, and they are tried again later. Such a retry is safe
   // only if this attempt has changed nothing, so no deadline is set once it has replaced a key, for
@@ -276,6 +288,8 @@ void Applier::store() {
 }
 
 void Applier::on_stored(const LogApplied& applied) {
+  KVF_CHECK(!std::holds_alternative<Idle>(stage_) && !std::holds_alternative<Inspecting>(stage_));
+  KVF_AUDIT(!applied.is_late || !has_replaced_keys());
   if (applied.is_late) {
     was_late_ = true;
     finish(Outcome::Later);
@@ -365,6 +379,7 @@ void Applier::on_rejected() {
 }
 
 void Applier::finish(Outcome outcome) {
+  KVF_CHECK(operation_.done);
   for (const auto& [local, item] : operation_.installs) {
     discard_staged(node_, local.key, item);
   }

@@ -7,6 +7,7 @@
 #include "ring/engine/ranges/replica/replay_plan.h"
 #include "ring/engine/repair/local_replica.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -59,6 +60,7 @@ Executor::Executor(NodeContext& node, LocalReplica& replica, const Stamp& ballot
 
 void Executor::run(log::StoreOperation& work, bool is_forced, SyncListener* listener,
                    base::Callback<void()> done) {
+  KVF_CHECK(!work.jobs.empty());
   work_ = &work;
   listener_ = listener;
   if (std::exchange(noted_jobs_, 0) != 0) {
@@ -136,6 +138,7 @@ void Executor::find_watched_keys() {
 
 const KeyState& Executor::state_of(std::string_view key) const {
   const auto found = std::lower_bound(watched_.begin(), watched_.end(), key);
+  KVF_AUDIT(found != watched_.end() && *found == key);
   return states_.at(static_cast<std::size_t>(found - watched_.begin()));
 }
 
@@ -241,6 +244,7 @@ void Executor::execute(base::Callback<void()> done) {
                                       ? flattened_.emplace_back(flatten(submission.requests))
                                       : submission.requests;
     entry.time = time = submission.is_read ? time : std::max(time + 1, node_.clock.next().time);
+    KVF_AUDIT(submission.is_read || entry.time > node_.records.latest_unordered());
     steps_.push_back({requests, submission.is_read ? Version{} : version_of(ballot_, entry)});
   }
   node_.clock.observe({.time = time});
@@ -262,10 +266,10 @@ void Executor::execute(base::Callback<void()> done) {
     }
   }
   // A log takes no locks on keys, so no operation that relies on key locks may be under way.
-  KVF_DCHECK(!work.saves_hard_state || node_.side_lock.is_held_by(SideLock::Side::Logs));
+  KVF_AUDIT(!work.saves_hard_state || node_.side_lock.is_held_by(SideLock::Side::Logs));
   // The leader may run requests only if its store has exactly the data of its log position.
-  KVF_DCHECK(work.hard_state.data_state == log::DataState::Current &&
-             node_.state.generation() == generation_);
+  KVF_AUDIT(work.hard_state.data_state == log::DataState::Current &&
+            node_.state.generation() == generation_);
   node_.store.execute({.slot = slot_,
                        .hard_state = hard_state_bytes_,
                        .provisional_state = provisional_bytes_,
@@ -326,6 +330,10 @@ void Executor::on_executed(LogExecuted executed) {
   const bool is_done = executed.outcome == StoreOutcome::Done;
   KVF_CHECK(!is_done || executed.steps.size() == work_->jobs.size());
   const auto note = [this](const Version& version, log::Sequence sequence) {
+    const auto is_later = [&](const EffectKey& key) {
+      return key.is_written && version < key.version;
+    };
+    KVF_AUDIT(std::ranges::none_of(effect_.keys, is_later));
     last_writes_.note(effect_, sequence);
     for (const EffectKey& key : effect_.keys) {
       if (key.is_written) {
@@ -341,7 +349,7 @@ void Executor::on_executed(LogExecuted executed) {
     entry.effects = std::move(executed.steps[i].effects);
     // A read gets no log entry, so it must change nothing: the followers would never receive the
     // change.
-    KVF_DCHECK(!submission.is_read || entry.effects.empty());
+    KVF_AUDIT(!submission.is_read || entry.effects.empty());
     log::Sequence& sequence = entry.position.sequence;
     for_each_in(entry.effects, effect_, [&] { note(steps_[i].version, sequence); });
     if (is_done && submission.is_read && sequence > work_->committed) {

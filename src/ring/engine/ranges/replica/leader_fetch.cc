@@ -4,6 +4,7 @@
 #include "ring/engine/repair/fetcher.h"
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -75,6 +76,8 @@ void LeaderFetch::fetch_batch(const Source& source) {
 }
 
 void LeaderFetch::on_reply(const Fetch& request, FetchReply* reply, const Source& source) {
+  KVF_AUDIT(running_.has_value());
+  KVF_AUDIT(reply == nullptr || reply->items.size() == request.wanted.size());
   last_reply_at_ = node_.environment.now();
   has_failed_ = reply == nullptr;
   for (std::size_t i = 0; reply != nullptr && i < request.wanted.size(); ++i) {

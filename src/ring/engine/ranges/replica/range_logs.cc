@@ -10,6 +10,7 @@
 #include "ring/engine/ranges/replica/log_report.h"
 #include "ring/engine/repair/ports.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 
 namespace kvferry::convergence {
 
@@ -31,6 +32,16 @@ void remove_slot(NodeContext& node, std::uint64_t slot) {
 bool is_newcomer(const NodeContext& node, const PlaceSet& places) {
   return node.members.list().has_joined_with(node.self(), node.state.get().incarnation) ||
          node.has_inherited(places);
+}
+
+/// Whether no ring position belongs to two of `holders`, which are replicas or promises.
+bool have_distinct_places(const auto& holders) {
+  PlaceSet taken;
+  return std::ranges::none_of(holders, [&taken](const auto& holder) {
+    const bool is_taken = taken.overlaps(holder.places);
+    taken.add(holder.places);
+    return is_taken;
+  });
 }
 
 }  // namespace
@@ -283,6 +294,10 @@ void RangeLogs::join(const LogRange& range, const LogConfig& config, const log::
   const PlaceSet& places = range.range->places;
   if (may_join(state(), config, places) && end_replicas(places, config.ballot)) {
     node_.clock.observe(config.ballot);
+    // The replicas that the new one replaces have stopped.
+    KVF_AUDIT(std::ranges::none_of(replicas_, [&](const auto& one) {
+      return one.second->is_running() && one.second->places().overlaps(places);
+    }));
     is_refilled_ = false;
     join_log(edit(), node_.self(),
              {.config = config, .places = places, .slot = node_.environment.random() | 1U},
@@ -303,6 +318,8 @@ void RangeLogs::join_founded(const LogRange& range, const LogConfig& config,
 
 void RangeLogs::save() {
   if (saved_edits_ != edits_ && !std::exchange(is_saving_, true)) {
+    KVF_AUDIT(have_distinct_places(state().replicas));
+    KVF_AUDIT(have_distinct_places(state().promises));
     node_.state.save([this, edits = edits_](bool is_saved) {
       is_saving_ = false;
       if (is_saved) {
@@ -329,7 +346,9 @@ void RangeLogs::start_replicas() {
       continue;
     }
     const LogRange* const range = layout()->find(stored.config.shape);
-    if (range != nullptr && promise_at(state(), stored.places) <= ballot) {
+    const bool starts = range != nullptr && promise_at(state(), stored.places) <= ballot;
+    KVF_AUDIT(!starts || range->group.find(node_.self()).has_value());
+    if (starts) {
       slots_.insert(stored.slot);
       const auto replica = replicas_[ballot] =
           std::make_shared<RangeReplica>(node_, for_replicas_, stored, *range, directory_.tuning(),

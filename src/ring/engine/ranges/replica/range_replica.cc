@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include "core/base/check.h"
 #include "ring/engine/ranges/founding/stored_replicas.h"
 #include "ring/engine/ranges/log_transport.h"
 #include "ring/engine/ranges/replica/flush_entries.h"
@@ -15,6 +16,7 @@
 #include "ring/engine/repair/unrepairable_keys.h"
 #include "ring/engine/state/node_context.h"
 #include "ring/engine/state/status_exchange.h"
+#include "ring/model/audit.h"
 #include "ring/model/key_weight.h"
 
 namespace kvferry::convergence {
@@ -391,6 +393,12 @@ base::Millis RangeReplica::extra_time_for(const log::StoreOperation& work,
 }
 
 void RangeReplica::begin(log::StoreOperation& work) {
+  // An operation executes requests or applies entries, and only reads save no hard state.
+  KVF_CHECK(work.jobs.empty() || work.entries.empty());
+  KVF_CHECK(work.saves_hard_state || !work.jobs.empty());
+  KVF_AUDIT(work.saves_hard_state || std::ranges::all_of(work.jobs, [](const log::Job& job) {
+              return job.submission.is_read;
+            }));
   has_left_leader_ = false;
   const std::size_t weight = key_weight_of(work);
   work.extra_time = extra_time_for(work, weight);
@@ -453,6 +461,7 @@ void RangeReplica::lock_and_store(log::StoreOperation& work) {
 }
 
 void RangeReplica::store(log::StoreOperation& work) {
+  KVF_AUDIT(node_.side_lock.is_held_by(SideLock::Side::Logs));
   if (!node_.state.is_current(generation_)) {
     slow_work_.reset();
     node_.side_lock.leave();

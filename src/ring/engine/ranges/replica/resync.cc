@@ -9,6 +9,7 @@
 #include "ring/engine/ranges/replica/replay_plan.h"
 #include "ring/engine/repair/round.h"
 #include "ring/engine/state/node_context.h"
+#include "ring/model/audit.h"
 #include "ring/model/batch.h"
 
 namespace kvferry::convergence {
@@ -102,6 +103,7 @@ void Resync::step(const std::shared_ptr<void>& owner, log::Term term) {
     if (copy->is_cancelled) {
       return;
     }
+    KVF_CHECK(running_ == copy);
     running_.reset();
     if (is_done) {
       leader_ = 0;
@@ -125,6 +127,7 @@ void Resync::step(const std::shared_ptr<void>& owner, log::Term term) {
 }
 
 void Resync::run(const std::shared_ptr<LogCopy>& copy, StepDone done) {
+  KVF_AUDIT(leader_ != 0);
   if (!undone_) {
     run_log_copy(node_, puller_, leader_, places_, copy, std::move(done));
     return;
