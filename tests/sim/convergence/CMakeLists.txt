@@ -31,6 +31,7 @@ add_executable(convergence_sim_test
   simulation.cc
   stage.cc
   store_faults.cc
+  story.cc
   traps.cc
   workload.cc
   workload_compound.cc
@@ -60,6 +61,7 @@ add_executable(convergence_sim_test
   scale_test.cc
   scripted_faults_test.cc
   serial_history_test.cc
+  story_test.cc
   sweep_test.cc
   urgent_purge_test.cc
   waits_test.cc
@@ -69,4 +71,7 @@ target_compile_definitions(convergence_sim_test PRIVATE KVF_SIM_SANITIZED=${is_s
 target_compile_options(convergence_sim_test PRIVATE ${sim_options})
 target_include_directories(convergence_sim_test PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(convergence_sim_test PRIVATE kvf_ring_engine kvf_tests_folder GTest::gtest GTest::gtest_main Threads::Threads)
+# Each story is a test, and ctest lists the tests again only after the program has been linked.
+file(GLOB stories CONFIGURE_DEPENDS stories/*.txt)
+set_property(TARGET convergence_sim_test APPEND PROPERTY LINK_DEPENDS ${stories})
 kvferry_discover_tests(convergence_sim_test sim)

@@ -126,12 +126,14 @@ Fault any_fault_without_loss(Run& run) {
                      Fault::SlowLink, Fault::SlowStore});
 }
 
+bool asks_for_a_choice(const Report& report) {
+  return report.blocked_by.contains("history") &&
+         report.blocked_by.contains("`kvferry ring force`");
+}
+
 bool all_ask_for_a_choice(Cluster& cluster) {
   return std::ranges::all_of(cluster.members(), [](const Machine* machine) {
-    const std::string advice =
-        machine->engine() != nullptr ? machine->engine()->report().blocked_by : "";
-    return advice.find("history") != std::string::npos &&
-           advice.find("`kvferry ring force`") != std::string::npos;
+    return machine->engine() != nullptr && asks_for_a_choice(machine->engine()->report());
   });
 }
 

@@ -29,7 +29,8 @@ inline bool is_forced(Fork fork) {
 
 /// Returns a fault that costs no store its data, and changes no member.
 Fault any_fault_without_loss(Run& run);
-/// Whether `status` fails on every member, and names the command that chooses a history.
+/// Whether `status` fails with this report, and names the command that chooses a history.
+bool asks_for_a_choice(const Report& report);
 bool all_ask_for_a_choice(Cluster& cluster);
 /// Runs `kvferry ring force` on the machine, and fails the run if that is refused.
 void choose_history_of(Run& run, Machine& machine);
