@@ -25,6 +25,7 @@ has_module yaml-0.1 || lacks libyaml-devel libyaml yaml-dev
 has_module libcares || lacks c-ares-devel c-ares c-ares-dev
 has_module fmt || lacks fmt-devel fmt fmt-dev
 has_module nlohmann_json || has_header nlohmann/json_fwd.hpp || lacks json-devel nlohmann-json nlohmann-json
+has_header utf8cpp/utf8/unchecked.h || has_header utf8/unchecked.h || lacks utf8cpp-devel utf8cpp utfcpp
 has_lua || lacks lua-devel lua54 lua5.4-dev
 status=0
 if [ -n "$fedora" ]; then

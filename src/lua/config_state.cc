@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "core/base/text_file.h"
 #include "lua/bindings/config_numbers.h"
 #include "lua/bindings/constants.h"
 #include "lua/log_line.h"
@@ -18,15 +17,8 @@ std::string text_of_load_error(lua_State* lua) {
   return lua_type(lua, -1) == LUA_TSTRING ? std::string(text_at(lua, -1)) : "(null)";
 }
 
-/// Returns an error that also names any invisible character in its first line. Without that, a
-/// message that quotes such a name looks absurd.
 base::Error failure(std::string_view what, std::string_view why) {
-  std::string text = std::string(what).append(why);
-  const std::size_t line_end = std::min(text.find('\n'), text.size());
-  if (const auto found = base::find_lookalike(std::string_view(text).substr(0, line_end))) {
-    text.insert(line_end, std::string(" (this text contains ").append(found->name).append(")"));
-  }
-  return {base::ErrorCode::InvalidInput, std::move(text)};
+  return {base::ErrorCode::InvalidInput, std::string(what).append(why)};
 }
 
 /// Returns to the route library whether a script has called mcp.init_tls().

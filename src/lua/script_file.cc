@@ -8,7 +8,6 @@
 #include <string_view>
 #include <sys/stat.h>
 
-#include "core/base/number_text.h"
 #include "core/base/text_file.h"
 #include "lua/stack.h"
 
@@ -20,39 +19,6 @@ using ErrorNote = std::array<char, 512>;
 
 void set_note(ErrorNote& note, std::string_view text) {
   note[text.copy(note.data(), note.size() - 1)] = '\0';
-}
-
-/// Returns the line of `source` that an error of the form "file:line: text" names.
-std::string_view line_of_error(std::string_view error, std::string_view source) {
-  const std::string_view place = error.substr(0, error.rfind(": "));
-  const std::size_t number = base::leading_number(place.substr(place.rfind(':') + 1));
-  for (std::size_t line = 1; line < number && !source.empty(); ++line) {
-    source.remove_prefix(std::min(source.find('\n'), source.size() - 1) + 1);
-  }
-  return source.substr(0, source.find('\n'));
-}
-
-/// Returns a note that names the stray character in a syntax error. Lua shows only its first byte,
-/// as in "near '<\194>'".
-std::string explain_stray_character(std::string_view error, std::string_view source) {
-  constexpr std::string_view kStrayMark = "near '<\\";
-  const std::size_t mark = error.rfind(kStrayMark);
-  const std::size_t byte = mark == std::string_view::npos
-                               ? 0
-                               : base::leading_number(error.substr(mark + kStrayMark.size()));
-  if (byte < 0x80) {
-    return {};
-  }
-  std::string_view name = "a character that is not ASCII";
-  std::string_view rest = line_of_error(error, source);
-  while (const auto found = base::find_lookalike(rest)) {
-    if (static_cast<unsigned char>(rest[found->offset]) == byte) {
-      name = found->name;
-      break;
-    }
-    rest.remove_prefix(found->offset + 1);
-  }
-  return fmt::format(": the line has {} outside a string; retype it in plain ASCII", name);
 }
 
 /// Loads the decoded text of the file, in place of the error at the top of the stack. This raises
@@ -69,11 +35,7 @@ int load_decoded_file(lua_State* lua, const char* path, const char* mode, ErrorN
   }
   lua_pop(lua, 1);
   const std::string name = std::string("@") + path;
-  const int status = luaL_loadbufferx(lua, source.data(), source.size(), name.c_str(), mode);
-  if (status == LUA_ERRSYNTAX) {
-    set_note(note, explain_stray_character(text_at(lua, -1), source));
-  }
-  return status;
+  return luaL_loadbufferx(lua, source.data(), source.size(), name.c_str(), mode);
 }
 
 /// A pipe cannot be read a second time.

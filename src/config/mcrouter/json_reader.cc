@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/text.h"
-#include "core/base/text_file.h"
 
 namespace kvferry::mcrouter {
 namespace {
@@ -116,12 +115,9 @@ class JsonReader final : public nlohmann::json::json_sax_t {
     std::string_view rest = reason;
     base::take_until(rest, rest.find(" - ") == std::string_view::npos ? "] " : " - ");
     const Node& at = place(text_.substr(std::clamp(position - 1, offset_, text_.size()), 0));
-    const auto lookalike = base::find_lookalike(translation_.source().raw_line(at.start.line));
-    std::string hint = lookalike ? fmt::format("this line has {}", lookalike->name) : "";
-    if (hint.empty() && (rest.ends_with("'}'") || rest.ends_with("']'"))) {
-      hint = "a comma or a bracket may be missing before this";
-    }
-    return fail(at, config::printable(rest, 200), hint);
+    const bool is_at_end = rest.ends_with("'}'") || rest.ends_with("']'");
+    return fail(at, config::printable(rest, 200),
+                is_at_end ? "a comma or a bracket may be missing before this" : "");
   }
 
  private:

@@ -1,1 +1,1 @@
-kvferry_library(base)
+kvferry_library(base LIBS kvf_utfcpp)

@@ -1,9 +1,11 @@
 #include "core/base/text_file.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdint>
+#include <bit>
+#include <cstring>
 #include <fmt/format.h>
+#include <iterator>
+#include <utf8/unchecked.h>
 #include <utility>
 
 #include "core/base/whole_file.h"
@@ -14,8 +16,6 @@ namespace {
 constexpr std::string_view kUtf8Mark = "\xef\xbb\xbf";
 constexpr std::string_view kUtf16LittleMark = "\xff\xfe";
 constexpr std::string_view kUtf16BigMark = "\xfe\xff";
-constexpr std::string_view kUtf32LittleMark("\xff\xfe\0\0", 4);
-constexpr std::string_view kUtf32BigMark("\0\0\xfe\xff", 4);
 
 struct LookalikeKind {
   std::string_view bytes;
@@ -40,62 +40,23 @@ constexpr LookalikeKind kLookalikes[] = {
     {kUtf8Mark, "a byte order mark (U+FEFF)"},
 };
 
-Error encoding_error(std::string_view encoding) {
-  return {ErrorCode::InvalidInput, fmt::format("is {}; save it as UTF-8", encoding)};
-}
-
-void append_utf8(std::string& out, std::uint32_t code) {
-  if (code < 0x80) {
-    out.push_back(static_cast<char>(code));
-    return;
-  }
-  constexpr std::array<std::uint32_t, 4> kLeads = {0, 0xc0, 0xe0, 0xf0};
-  std::uint32_t rest = 1U + (code >= 0x800 ? 1U : 0U) + (code >= 0x10000 ? 1U : 0U);
-  out.push_back(static_cast<char>(kLeads[rest] | (code >> (6 * rest))));
-  while (rest-- != 0) {
-    out.push_back(static_cast<char>(0x80U | ((code >> (6 * rest)) & 0x3fU)));
-  }
-}
-
 /// `bytes` follow the byte order mark. Returns nothing for an odd size or a lone surrogate.
-std::optional<std::string> from_utf16(std::string_view bytes, bool is_big_endian) {
-  if (bytes.size() % 2 != 0) {
-    return std::nullopt;
+std::optional<std::string> from_utf16(std::string_view bytes, std::endian order) {
+  // The final NUL keeps the conversion from reading past a lone surrogate at the end.
+  std::u16string units((bytes.size() / 2) + 1, u'\0');
+  std::memcpy(units.data(), bytes.data(), bytes.size());
+  if (order != std::endian::native) {
+    std::ranges::transform(units, units.begin(), std::byteswap<char16_t>);
   }
-  std::string out;
-  std::uint32_t high = 0;  // The first half of a surrogate pair.
-  for (std::size_t at = 0; at < bytes.size(); at += 2) {
-    const std::uint32_t first = static_cast<unsigned char>(bytes[at]);
-    const std::uint32_t second = static_cast<unsigned char>(bytes[at + 1]);
-    const std::uint32_t unit = is_big_endian ? (first << 8U) | second : (second << 8U) | first;
-    const bool is_low = (unit & 0xfc00U) == 0xdc00U;
-    if (is_low != (high != 0)) {
-      return std::nullopt;
-    }
-    if (is_low) {
-      append_utf8(out, 0x10000U + ((std::exchange(high, 0) & 0x3ffU) << 10U) + (unit & 0x3ffU));
-    } else if ((unit & 0xfc00U) == 0xd800U) {
-      high = unit;
-    } else {
-      append_utf8(out, unit);
-    }
+  std::string text;
+  utf8::unchecked::utf16to8(units.begin(), units.end(), std::back_inserter(text));
+  // The library's checks throw, so the text is converted back instead.
+  std::u16string again;
+  if (bytes.size() % 2 == 0 && utf8::is_valid(text.begin(), text.end())) {
+    utf8::unchecked::utf8to16(text.begin(), text.end(), std::back_inserter(again));
   }
-  return high == 0 ? std::optional(std::move(out)) : std::nullopt;
-}
-
-/// ASCII text in UTF-16 has a NUL in every second byte. Four characters are enough to tell.
-bool looks_like_utf16(std::string_view bytes) {
-  constexpr std::size_t kProbeBytes = 8;
-  if (bytes.size() < kProbeBytes) {
-    return false;
-  }
-  const std::size_t nul_parity = bytes.front() == '\0' ? 0 : 1;
-  for (std::size_t at = 0; at < kProbeBytes; ++at) {
-    if ((bytes[at] == '\0') != (at % 2 == nul_parity)) {
-      return false;
-    }
-  }
-  return true;
+  text.pop_back();
+  return again == units ? std::optional(std::move(text)) : std::nullopt;
 }
 
 std::string with_lf_line_ends(std::string_view text, BareCr bare_cr) {
@@ -116,19 +77,14 @@ std::string with_lf_line_ends(std::string_view text, BareCr bare_cr) {
 }  // namespace
 
 Result<std::string> decode_text(std::string_view bytes, BareCr bare_cr) {
-  if (bytes.starts_with(kUtf32LittleMark) || bytes.starts_with(kUtf32BigMark)) {
-    return encoding_error("UTF-32");
-  }
   if (bytes.starts_with(kUtf16LittleMark) || bytes.starts_with(kUtf16BigMark)) {
     const std::optional<std::string> text =
-        from_utf16(bytes.substr(kUtf16BigMark.size()), bytes.starts_with(kUtf16BigMark));
+        from_utf16(bytes.substr(kUtf16BigMark.size()),
+                   bytes.starts_with(kUtf16BigMark) ? std::endian::big : std::endian::little);
     if (!text) {
-      return encoding_error("damaged UTF-16");
+      return Error(ErrorCode::InvalidInput, "is damaged UTF-16; save it as UTF-8");
     }
     return with_lf_line_ends(*text, bare_cr);
-  }
-  if (looks_like_utf16(bytes)) {
-    return encoding_error("UTF-16 without a byte order mark");
   }
   while (bytes.starts_with(kUtf8Mark)) {
     bytes.remove_prefix(kUtf8Mark.size());

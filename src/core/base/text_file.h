@@ -22,8 +22,7 @@ enum class BareCr : std::uint8_t { EndsLine, IsText };
 /// Removes a UTF-8 byte order mark, converts UTF-16 with a byte order mark to UTF-8, and replaces
 /// CRLF and CR with LF. All other bytes are kept, even if they are not UTF-8.
 ///
-/// Errors: UTF-32, damaged UTF-16, and UTF-16 without a byte order mark. The error text continues a
-/// sentence that begins with the name of the file.
+/// Errors: damaged UTF-16. The error text continues a sentence that begins with the file's name.
 Result<std::string> decode_text(std::string_view bytes, BareCr bare_cr = BareCr::EndsLine);
 
 /// Returns the decoded content of the file at `path`.

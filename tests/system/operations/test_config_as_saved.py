@@ -79,9 +79,9 @@ def test_a_no_break_space_is_named_once_at_its_place(text, place, tmp_path):
 
 def test_an_encoding_that_cannot_be_read_is_named(tmp_path):
     file = tmp_path / "a.yml"
-    file.write_text(TWO_POOLS, encoding="utf-32")
+    file.write_bytes(TWO_POOLS.encode("utf-16")[:-1])
     done = run("check", file)
-    assert done.returncode == 1 and "the file is UTF-32; save it as UTF-8" in done.stderr
+    assert done.returncode == 1 and "the file is damaged UTF-16; save it as UTF-8" in done.stderr
 
 
 def test_a_space_behind_a_token_is_named(tmp_path):

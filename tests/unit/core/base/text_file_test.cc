@@ -53,12 +53,6 @@ TEST(DecodeText, NamesAnEncodingThatItCannotRead) {
   EXPECT_EQ(outcome(decode_text(utf16(u"\ufeff\xd83d", false))), damaged);
   EXPECT_EQ(outcome(decode_text(utf16(u"\ufeff\xd83dz", false))), damaged);
   EXPECT_EQ(outcome(decode_text(utf16(u"\ufeff\xde00", true))), damaged);
-  EXPECT_EQ(outcome(decode_text(std::string("\xff\xfe\0\0z\0\0\0", 8))),
-            "error: is UTF-32; save it as UTF-8");
-  for (const bool is_big_endian : {false, true}) {
-    EXPECT_EQ(outcome(decode_text(utf16(u"pool:", is_big_endian))),
-              "error: is UTF-16 without a byte order mark; save it as UTF-8");
-  }
 }
 
 TEST(ReadTextFile, RefusesAFileAboveTheLimit) {
@@ -72,10 +66,10 @@ TEST(ReadTextFile, RefusesAFileAboveTheLimit) {
 
 TEST(ReadTextFile, NamesTheFileAndTheCause) {
   const test::TempFolder folder;
-  folder.write("a", utf16(u"pool:", false));
+  folder.write("a", utf16(u"\ufeffpool:", false) + "x");
   const std::string failure = "error: cannot read '" + folder.path();
   EXPECT_EQ(outcome(read_text_file(folder.file("a"), 100)),
-            failure + "/a': the file is UTF-16 without a byte order mark; save it as UTF-8");
+            failure + "/a': the file is damaged UTF-16; save it as UTF-8");
   EXPECT_EQ(outcome(read_text_file(folder.file("b"), 100)),
             failure + "/b': No such file or directory");
   EXPECT_EQ(outcome(read_text_file(folder.path(), 100)), failure + "': Is a directory");
