@@ -10,6 +10,7 @@ target_include_directories(kvf_utfcpp SYSTEM INTERFACE ${KVFERRY_UTFCPP_INCLUDE}
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(cares REQUIRED IMPORTED_TARGET libcares)
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(md REQUIRED IMPORTED_TARGET libmd)
 if(KVFERRY_TESTS)
   find_package(GTest REQUIRED)
 endif()
@@ -37,7 +38,7 @@ endif()
 
 # A program that embeds kvferry links these pkg-config modules.
 string(REGEX REPLACE "<.*" "" lua_module "${lua_MODULE_NAME}")
-set(KVFERRY_PKG_MODULES yaml-0.1 libcares libxxhash ${lua_module})
+set(KVFERRY_PKG_MODULES yaml-0.1 libcares libxxhash libmd ${lua_module})
 
 # Defines the option KVFERRY_<part>, and sets KVFERRY_HAS_<part> from it and from the variable <found>.
 function(kvferry_optional part found library purpose)

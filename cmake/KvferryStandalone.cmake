@@ -12,7 +12,7 @@ target_compile_options(kvf_fmt_archive PRIVATE
   -fkeep-inline-functions -fno-inline-functions -fno-inline-small-functions -fno-inline-functions-called-once -fno-ipa-sra)
 
 add_executable(kvferry-standalone EXCLUDE_FROM_ALL $<TARGET_OBJECTS:kvferry> ${objects})
-set(archives rocksdb ssl crypto uring yaml cares xxhash snappy lz4 zstd bz2 z)
+set(archives rocksdb ssl crypto uring yaml cares xxhash md snappy lz4 zstd bz2 z)
 list(TRANSFORM archives REPLACE "(.+)" "-l:lib\\1.a")
 target_link_libraries(kvferry-standalone PRIVATE kvferry_archive kvf_fmt_archive ${archives} kvf_liblua)
 # The durable store looks RocksDB's functions up by name.

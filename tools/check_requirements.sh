@@ -21,6 +21,7 @@ has ninja || lacks ninja-build ninja samurai
 has pkg-config || lacks pkgconf-pkg-config pkgconf pkgconf
 has_module libssl || lacks openssl-devel openssl openssl-dev
 has_module libxxhash || lacks xxhash-devel xxhash xxhash-dev
+has_module libmd || lacks libmd-devel libmd libmd-dev
 has_module yaml-0.1 || lacks libyaml-devel libyaml yaml-dev
 has_module libcares || lacks c-ares-devel c-ares c-ares-dev
 has_module fmt || lacks fmt-devel fmt fmt-dev

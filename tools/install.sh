@@ -17,7 +17,7 @@ fi
 # What building and trying the program takes, beside the compiler and CMake, of which Debian 12's are too old. It can do without the
 # optional packages; netcat is for the quick start of README.md.
 optional="liburing-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev librocksdb-dev libjs-chart.js netcat-openbsd"
-run="libc6-dev binutils ninja-build pkg-config libssl-dev libxxhash-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev nlohmann-json3-dev libutfcpp-dev $optional"
+run="libc6-dev binutils ninja-build pkg-config libssl-dev libxxhash-dev libmd-dev libyaml-dev libc-ares-dev libfmt-dev liblua5.4-dev nlohmann-json3-dev libutfcpp-dev $optional"
 # What ./test needs without options. Any Redis or Valkey will do.
 quick="libgtest-dev libgmock-dev python3 python3-pytest python3-pytest-xdist python3-redis python3-rq python3-pymemcache"
 command -v memcached >/dev/null 2>&1 || quick="$quick memcached"

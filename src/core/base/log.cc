@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <chrono>
 #include <fcntl.h>
+#include <fmt/chrono.h>
+#include <iterator>
 #include <mutex>
 #include <poll.h>
 #include <unistd.h>
@@ -25,35 +27,12 @@ constexpr int kNoFile = -1;
 /// When the log closes, it waits this long for a pipe to accept more of the last lines.
 constexpr int kLastLinesWaitMs = 500;
 
-void append_padded(std::string& out, unsigned value, std::size_t width) {
-  std::array<char, 10> digits{};
-  for (std::size_t i = width; i > 0; --i) {
-    digits[i - 1] = static_cast<char>('0' + value % 10);
-    value /= 10;
-  }
-  out.append(digits.data(), width);
-}
-
 /// RFC 3339 in UTC with milliseconds.
 void append_time(std::string& out, WallTime time) {
-  const auto millis = std::chrono::floor<Millis>(time);
-  const auto day = std::chrono::floor<std::chrono::days>(millis);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(millis - day);
-  append_padded(out, static_cast<unsigned>(static_cast<int>(date.year())), 4);
-  out += '-';
-  append_padded(out, static_cast<unsigned>(date.month()), 2);
-  out += '-';
-  append_padded(out, static_cast<unsigned>(date.day()), 2);
-  out += 'T';
-  append_padded(out, static_cast<unsigned>(clock.hours().count()), 2);
-  out += ':';
-  append_padded(out, static_cast<unsigned>(clock.minutes().count()), 2);
-  out += ':';
-  append_padded(out, static_cast<unsigned>(clock.seconds().count()), 2);
-  out += '.';
-  append_padded(out, static_cast<unsigned>(clock.subseconds().count()), 3);
-  out += 'Z';
+  const auto second = std::chrono::floor<Seconds>(time);
+  fmt::format_to(std::back_inserter(out), "{:%FT%T}.{:03}Z",
+                 fmt::gmtime(second.time_since_epoch().count()),
+                 std::chrono::floor<Millis>(time - second).count());
 }
 
 /// Appends `text` with its control characters escaped, so that it stays on one line. If `quoted` is

@@ -1,4 +1,4 @@
 kvferry_library(placement
   DEPS base
-  LIBS PkgConfig::xxhash
+  LIBS PkgConfig::xxhash PkgConfig::md
   TEST_DEPS backend)

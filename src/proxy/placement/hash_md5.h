@@ -1,5 +1,5 @@
 // This is MD5 (RFC 1321) for placing keys and ring points as other proxies do. It must not be used
-// for security. Crypto libraries allocate a context, which hashing a key must not do.
+// for security. It uses libmd, because OpenSSL allocates a context for each digest.
 #pragma once
 
 #include <array>

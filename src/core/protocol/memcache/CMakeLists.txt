@@ -1,1 +1,1 @@
-kvferry_library(memcache DEPS base)
+kvferry_library(memcache DEPS base LIBS OpenSSL::Crypto)
