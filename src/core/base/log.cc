@@ -302,15 +302,6 @@ std::string_view log_level_name(LogLevel level) noexcept {
   return kLevelNames[static_cast<std::size_t>(level)];
 }
 
-std::optional<LogLevel> parse_log_level(std::string_view name) noexcept {
-  for (std::size_t i = 0; i < kLevelNames.size(); ++i) {
-    if (kLevelNames[i] == name) {
-      return static_cast<LogLevel>(i);
-    }
-  }
-  return std::nullopt;
-}
-
 LogLevel step_log_level(Log& log, int steps) noexcept {
   constexpr int kMost = static_cast<int>(LogLevel::Debug);
   int level = kMost;

@@ -49,8 +49,6 @@ inline constexpr std::size_t kLogValueBytesMax = 1024;
 
 /// Returns "error", "warning", "notice", "info" or "debug".
 std::string_view log_level_name(LogLevel level) noexcept;
-/// Accepts exactly the names that log_level_name() returns.
-std::optional<LogLevel> parse_log_level(std::string_view name) noexcept;
 
 enum class LogFormat : std::uint8_t { Text, Json };
 

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "core/base/number_text.h"
+#include "core/base/text.h"
 #include "core/protocol/resp/reply_cursor.h"
 
 namespace kvferry::topology {
@@ -206,13 +208,13 @@ Result<ClusterShard> shard_of_range(const ReplyValue& entry) {
 
 /// Parses `ip:port@bus-port,hostname,...`.
 ClusterNode node_of_line(std::string_view id, std::string_view address) {
-  std::string_view place = take_until(address, ',');
-  place = take_until(place, '@');
+  std::string_view place = base::take_until(address, ",");
+  place = base::take_until(place, "@");
   ClusterNode node;
   node.id = id;
-  node.hostname = take_until(address, ',');
+  node.hostname = base::take_until(address, ",");
   if (const std::size_t colon = place.rfind(':'); colon != std::string_view::npos) {
-    const std::uint64_t port = unsigned_of(place.substr(colon + 1)).value_or(0);
+    const std::uint64_t port = base::to_number(place.substr(colon + 1)).value_or(0);
     node.ip = place.substr(0, colon);
     node.port =
         port > std::numeric_limits<std::uint16_t>::max() ? 0 : static_cast<std::uint16_t>(port);
@@ -240,10 +242,10 @@ void add_node_lines(ClusterMap& map, std::string_view lines) {
   // CLUSTER SLOTS omits failed replicas. The map's key is the id of their primary.
   std::multimap<std::string_view, ClusterNode> failed_replicas;
   while (!lines.empty() && map.spares.size() + failed_replicas.size() <= kClusterNodesMax) {
-    std::string_view line = take_until(lines, '\n');
+    std::string_view line = base::take_until(lines, "\n");
     std::vector<std::string_view> words;
     while (!line.empty() && words.size() < kNodeLineWords) {
-      words.push_back(take_until(line, ' '));
+      words.push_back(base::take_until(line, " "));
     }
     if (words.size() < kNodeLineWords) {
       continue;
@@ -285,7 +287,7 @@ Result<ClusterInfo> parse_cluster_info(const ReplyValue& reply) {
     return bad_answer("its reply to CLUSTER INFO has no cluster_state");
   }
   const auto number = [&](std::string_view name) {
-    return unsigned_of(resp::info_field(reply.text, name));
+    return base::to_number(resp::info_field(reply.text, name));
   };
   return ClusterInfo{.is_ok = state == "ok",
                      .has_failing_slots = number("cluster_slots_pfail").value_or(0) != 0 ||

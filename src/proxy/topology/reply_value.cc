@@ -1,9 +1,9 @@
 #include "proxy/topology/reply_value.h"
 
-#include <charconv>
 #include <limits>
 #include <utility>
 
+#include "core/base/number_text.h"
 #include "core/protocol/resp/reply_cursor.h"
 
 namespace kvferry::topology {
@@ -45,7 +45,7 @@ bool read_tree(resp::ReplyCursor& cursor, ReplyValue& value, std::size_t depth,
 }  // namespace
 
 std::optional<std::uint64_t> ReplyValue::number() const {
-  return is_error() ? std::nullopt : unsigned_of(text);
+  return is_error() ? std::nullopt : base::to_number(text);
 }
 
 std::optional<std::uint16_t> ReplyValue::port() const {
@@ -77,21 +77,6 @@ base::Result<ReplyValue> parse_reply(std::string_view bytes) {
     return bad_answer("its reply is not RESP2, or has too many or too deeply nested values");
   }
   return value;
-}
-
-std::optional<std::uint64_t> unsigned_of(std::string_view text) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) {
-    return std::nullopt;
-  }
-  return value;
-}
-
-std::string_view take_until(std::string_view& rest, char separator) {
-  const std::string_view taken = rest.substr(0, rest.find(separator));
-  rest.remove_prefix(taken.size() == rest.size() ? taken.size() : taken.size() + 1);
-  return taken;
 }
 
 std::string excerpt(std::string_view text) {

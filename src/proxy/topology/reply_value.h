@@ -45,10 +45,6 @@ struct ReplyValue {
 /// `bytes` must be exactly one reply.
 base::Result<ReplyValue> parse_reply(std::string_view bytes);
 
-/// Parses a text that has only digits.
-std::optional<std::uint64_t> unsigned_of(std::string_view text);
-/// Removes the text up to the first `separator` from `rest`, and returns it without the separator.
-std::string_view take_until(std::string_view& rest, char separator);
 /// Quotes a server's text for a message, shortened and without unprintable bytes.
 std::string excerpt(std::string_view text);
 /// Returns the error for an answer that cannot be used.

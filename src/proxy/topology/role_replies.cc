@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "core/base/number_text.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "proxy/backend/greeting.h"
 
@@ -52,8 +53,8 @@ base::Result<ReplicationState> parse_replication(const ReplyValue& reply) {
       .is_loading = field("master_sync_in_progress") == "1",
       .has_data = backend::has_primary_data(reply.text),
       .history = std::string(field("master_replid").substr(0, kInfoFieldBytesMax)),
-      .offset =
-          unsigned_of(field(is_primary ? "master_repl_offset" : "slave_repl_offset")).value_or(0)};
+      .offset = base::to_number(field(is_primary ? "master_repl_offset" : "slave_repl_offset"))
+                    .value_or(0)};
 }
 
 std::string parse_zone(const ReplyValue& reply) {

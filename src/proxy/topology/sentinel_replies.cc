@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "core/base/number_text.h"
+#include "core/base/text.h"
 #include "proxy/placement/address_pattern.h"
 
 namespace kvferry::topology {
@@ -13,7 +15,7 @@ namespace {
 constexpr std::size_t kSentinelIdBytesMax = 64;
 
 std::optional<ReportedAddress> reported_address(std::string_view host, std::string_view port) {
-  const std::uint64_t number = unsigned_of(port).value_or(0);
+  const std::uint64_t number = base::to_number(port).value_or(0);
   if (!placement::is_valid_host(host) || number == 0 ||
       number > std::numeric_limits<std::uint16_t>::max()) {
     return std::nullopt;
@@ -28,7 +30,7 @@ std::optional<ReportedAddress> address_of_entry(const ReplyValue& entry) {
 bool has_flag(const ReplyValue& entry, std::string_view flag) {
   std::string_view flags = entry.field("flags").text;
   while (!flags.empty()) {
-    if (take_until(flags, ',') == flag) {
+    if (base::take_until(flags, ",") == flag) {
       return true;
     }
   }
@@ -104,10 +106,10 @@ base::Result<MasterReport> parse_master_report(
 }
 
 std::optional<MasterSwitch> parse_master_switch(std::string_view payload) {
-  const std::string_view name = take_until(payload, ' ');
+  const std::string_view name = base::take_until(payload, " ");
   const auto take_address = [&payload] {
-    const std::string_view host = take_until(payload, ' ');
-    return reported_address(host, take_until(payload, ' '));
+    const std::string_view host = base::take_until(payload, " ");
+    return reported_address(host, base::take_until(payload, " "));
   };
   auto from = take_address();
   auto to = take_address();
@@ -123,9 +125,9 @@ std::string_view master_of_event(std::string_view payload) {
   if (const std::size_t at = payload.find(kSeparator); at != std::string_view::npos) {
     payload.remove_prefix(at + kSeparator.size());
   } else {
-    take_until(payload, ' ');
+    base::take_until(payload, " ");
   }
-  return take_until(payload, ' ');
+  return base::take_until(payload, " ");
 }
 
 }  // namespace kvferry::topology

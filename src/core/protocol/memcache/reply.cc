@@ -71,20 +71,4 @@ ReplyCode find_reply_code(std::string_view line) noexcept {
   return line.starts_with(kServerError) ? ReplyCode::ServerError : ReplyCode::Other;
 }
 
-std::string_view reply_error_text(ReplyError error) noexcept {
-  switch (error) {
-    case ReplyError::Unexpected:
-      return "unexpected reply";
-    case ReplyError::BadLength:
-      return "bad value length";
-    case ReplyError::BadValueEnd:
-      return "value not ended by CR LF";
-    case ReplyError::LineTooLong:
-      return "reply line too long";
-    case ReplyError::None:
-      break;
-  }
-  return "none";
-}
-
 }  // namespace kvferry::memcache

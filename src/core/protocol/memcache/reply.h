@@ -71,8 +71,6 @@ enum class ReplyError : std::uint8_t {
   BadValueEnd,  // The value does not end in "\r\n".
   LineTooLong,
 };
-/// Returns a description for the log.
-std::string_view reply_error_text(ReplyError error) noexcept;
 
 /// A consecutive part of one reply.
 struct ReplyChunk {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "core/base/number_text.h"
+#include "core/base/text.h"
 #include "core/protocol/resp/reply_cursor.h"
-#include "proxy/topology/reply_value.h"
 #include "ring/stores/redis_identity/redis_state_key.h"
 #include "server/cli/backup/transfer_text.h"
 
@@ -18,8 +18,8 @@ KeyCounts read_keyspace(std::string_view info) {
   constexpr std::string_view kCount = "keys=";
   KeyCounts counts;
   while (!info.empty()) {
-    std::string_view line = topology::take_until(info, '\n');
-    const std::string_view name = topology::take_until(line, ':');
+    std::string_view line = base::take_until(info, "\n");
+    const std::string_view name = base::take_until(line, ":");
     if (!name.starts_with("db") || !line.starts_with(kCount)) {
       continue;
     }
@@ -38,7 +38,7 @@ void add_backends(Side& side, SurveyedServers& servers) {
   constexpr std::string_view kPrefix = "backend_";
   const std::string reply = side.call(0, {"INFO", "backends"});
   for (std::string_view rest = resp::bulk_of(reply).value_or(""); !rest.empty();) {
-    const std::string_view line = topology::take_until(rest, '\n');
+    const std::string_view line = base::take_until(rest, "\n");
     const std::size_t end = line.find(":address=");
     if (!line.starts_with(kPrefix) || end == std::string_view::npos ||
         line.find(",state=up,role=master") == std::string_view::npos) {
@@ -201,7 +201,7 @@ bool knows_all_histories(Side& side, const Survey& survey) {
   }
   std::size_t primaries = 0;
   for (std::string_view rest = resp::bulk_of(reply).value_or(""); !rest.empty();) {
-    const std::string_view line = topology::take_until(rest, '\n');
+    const std::string_view line = base::take_until(rest, "\n");
     primaries += line.find(",role=master") == std::string_view::npos ? 0U : 1U;
   }
   std::size_t known = 0;

@@ -125,15 +125,6 @@ TEST(LogLine, CutsLongValuesAtTheLimit) {
   EXPECT_TRUE(json_line("m", {{"k", fits + "v"}}).ends_with(":\"" + fits + "...\"}\n"));
 }
 
-TEST(LogLevelName, RoundTripsAndRefusesOthers) {
-  for (const LogLevel level :
-       {LogLevel::Error, LogLevel::Warning, LogLevel::Notice, LogLevel::Info, LogLevel::Debug}) {
-    EXPECT_EQ(parse_log_level(log_level_name(level)), level);
-  }
-  EXPECT_EQ(parse_log_level("Error"), std::nullopt);
-  EXPECT_EQ(parse_log_level(""), std::nullopt);
-}
-
 TEST_F(LogFile, WritesOnFlushAndAppends) {
   {
     const auto log = open_log();

@@ -244,13 +244,5 @@ TEST(ReplyCode, IsFoundByWholeWords) {
   EXPECT_FALSE(is_error(ReplyCode::MetaEn) || is_error(ReplyCode::Other));
 }
 
-TEST(ReplyErrorText, NamesEveryError) {
-  EXPECT_EQ(reply_error_text(ReplyError::None), "none");
-  EXPECT_EQ(reply_error_text(ReplyError::Unexpected), "unexpected reply");
-  EXPECT_EQ(reply_error_text(ReplyError::BadLength), "bad value length");
-  EXPECT_EQ(reply_error_text(ReplyError::BadValueEnd), "value not ended by CR LF");
-  EXPECT_EQ(reply_error_text(ReplyError::LineTooLong), "reply line too long");
-}
-
 }  // namespace
 }  // namespace kvferry::memcache::reply_parser_test
