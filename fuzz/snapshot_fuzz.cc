@@ -39,7 +39,7 @@ class Notes final : public SnapshotHandler {
     writer = std::make_unique<SnapshotWriter>(again, head);
   }
   void on_item(const SnapshotItem& item) override {
-    require(left == 0 && writer->head().takes_name_of(item.key.size()));
+    require(left == 0 && item.key.size() <= base::kStoreNameBytesMax);
     require(item.value_bytes <= kSnapshotValueBytesMax);
     left = item.value_bytes;
     writer->add(item);
@@ -94,8 +94,8 @@ void append_block(std::string& file, SnapshotBlock kind, std::uint64_t number,
 
 /// A file whose blocks hold `input`, with an end that counts what an accepting reader counts.
 std::string wrap(std::string_view input, bool has_any_name) {
-  const SnapshotHead head{.last_cas = 9, .has_any_name = has_any_name};
-  const SnapshotHeader header = compose_snapshot_header(head);
+  const SnapshotHeader header = compose_snapshot_header({.last_cas = 9}, has_any_name ? 4 : 2);
+  const std::size_t item_head_bytes = kSnapshotItemHeadBytes - (has_any_name ? 0 : 1);
   std::string file(header.data(), header.size());
   std::uint64_t number = 0;
   if (has_any_name) {
@@ -116,10 +116,10 @@ std::string wrap(std::string_view input, bool has_any_name) {
     }
   }
   std::uint64_t items = 0;
-  for (std::size_t at = 0; at + head.item_head_bytes() <= all.size(); ++items) {
+  for (std::size_t at = 0; at + item_head_bytes <= all.size(); ++items) {
     const std::size_t high =
-        has_any_name ? get_number<std::uint8_t>(&all[at + kSnapshotItemHeadBytes]) : 0;
-    at += head.item_head_bytes() + (high << 8U) + static_cast<unsigned char>(all[at + 1]) +
+        has_any_name ? get_number<std::uint8_t>(&all[at + item_head_bytes - 1]) : 0;
+    at += item_head_bytes + (high << 8U) + static_cast<unsigned char>(all[at + 1]) +
           get_number<std::uint32_t>(all.data() + at + 4);
   }
   std::string end(kSnapshotEndBytes, '\0');

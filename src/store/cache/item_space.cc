@@ -93,7 +93,6 @@ Slot ItemSpace::add(const Key& key, Record& record) noexcept {
   DatabaseStats& database = databases_[base::store_database_of(key.bytes)];
   ++database.items;
   database.expiring_items += record.exptime() != base::kNever ? 1U : 0U;
-  database.short_items += base::is_short_name(key.bytes) ? 1U : 0U;
   note_exptime(record);
   return index_.insert(key, record);
 }
@@ -116,7 +115,6 @@ void ItemSpace::remove(const Key& key, const Slot& slot) noexcept {
     DatabaseStats& database = databases_[base::store_database_of(key.bytes)];
     --database.items;
     database.expiring_items -= record.exptime() != base::kNever ? 1U : 0U;
-    database.short_items -= base::is_short_name(key.bytes) ? 1U : 0U;
   }
   index_.erase(key, slot);
   release_value(record);

@@ -20,10 +20,10 @@ constexpr std::uint64_t kPlaceFactor = 0x9e3779b97f4a7c15U;
 
 }  // namespace
 
-SnapshotHeader compose_snapshot_header(const SnapshotHead& head) noexcept {
+SnapshotHeader compose_snapshot_header(const SnapshotHead& head, std::uint32_t version) noexcept {
   SnapshotHeader header{};
   std::copy(kSnapshotMagic.begin(), kSnapshotMagic.end(), header.begin());
-  put_number(header.data() + kVersionAt, head.version());
+  put_number(header.data() + kVersionAt, version);
   put_number(header.data() + kHeaderBytesAt, static_cast<std::uint32_t>(kSnapshotHeaderBytes));
   put_number(header.data() + kWrittenAt, head.written_at.get());
   put_number(header.data() + kLastCasAt, head.last_cas);

@@ -1,29 +1,26 @@
 // The file format of a snapshot of the store. Field sizes are in bytes.
 // A snapshot saves the store's items, so that a restart or an upgrade keeps them.
 //
-//   file:    header, item blocks, end block, any number of zero bytes
+//   file:    header, flash block, item blocks, end block, any number of zero bytes
 //   header:  magic 8 | version 4 | header bytes 4 | written at 4 | reserved 4 | last CAS 8 |
 //            checksum 8
 //   block:   kind 4 | payload bytes 4 | checksum 8 | payload
 //   item:    marks 1 | key bytes 1 | exptime's milliseconds 2 | value bytes 4 | client flags 4 |
-//            exptime's seconds 4 | CAS 8 | key | value
+//            exptime's seconds 4 | CAS 8 | high bits of the key's bytes 1 | key | value
+//   flash:   a block of the kind Flash with the payload: identity of the flash files 8, or 0
 //   end:     a block of the kind End with the payload: items 8 | bytes of all item payloads 8
 //
 // The payloads of the item blocks form one sequence of items, so an item may span blocks. The
 // header's checksum covers the bytes before it. A block's checksum covers its kind, size, number
 // (from 0) and payload, so that blocks cannot change places. Both are 64-bit XXH3.
 //
-// Version 4 is written only for a store with a name that is not short (core/base/store_keys.h). It
-// is version 3, except that the identity is 0 without items on flash, and that one more byte before
-// each key holds the high bits of its length.
+// An item with the mark kSnapshotOnFlash has a ticket in place of its value: checksum 8 | page 4 |
+// the page's generation 4 | offset 4 | value bytes 4.
 //
-// Version 3 is written only for a store with items on flash. Its first block is of the kind Flash,
-// with the payload: identity of the flash files 8. An item with the mark kSnapshotOnFlash has a
-// ticket in place of its value: checksum 8 | page 4 | the page's generation 4 | offset 4 |
-// value bytes 4. Version 2 has neither.
-//
-// Version 1 differs only in that the milliseconds are always 0. tests/data/snapshots has a file of
-// each version.
+// That is version 4. The earlier versions still load, and tests/data/snapshots has a file of each.
+// Version 3 has only short names (core/base/store_keys.h), without the high bits of their length,
+// and its identity is never 0. Version 2 also lacks the flash block, and in version 1 the
+// milliseconds are always 0.
 //
 // Units:   Numbers are little-endian. Times are Unix times of the wall clock.
 // Threads: Values.
@@ -41,13 +38,12 @@
 namespace kvferry::store {
 
 inline constexpr std::string_view kSnapshotMagic = "KVFSNAP\n";
-inline constexpr std::uint32_t kSnapshotVersion = 2;
+inline constexpr std::uint32_t kSnapshotVersion = 4;
 inline constexpr std::uint32_t kSnapshotVersionWithFlash = 3;
-inline constexpr std::uint32_t kSnapshotVersionWithAnyName = 4;  // The newest that can be read.
-inline constexpr std::uint32_t kSnapshotVersionMin = 1;          // The oldest that can be read.
+inline constexpr std::uint32_t kSnapshotVersionMin = 1;  // The oldest that can be read.
 inline constexpr std::size_t kSnapshotHeaderBytes = 40;
 inline constexpr std::size_t kSnapshotBlockHeadBytes = 16;
-inline constexpr std::size_t kSnapshotItemHeadBytes = 24;  // One more in version 4.
+inline constexpr std::size_t kSnapshotItemHeadBytes = 25;  // One less before version 4.
 inline constexpr std::size_t kSnapshotEndBytes = 16;
 inline constexpr std::size_t kSnapshotFlashBytes = 8;
 inline constexpr std::size_t kSnapshotTicketBytes = 24;
@@ -83,21 +79,6 @@ struct SnapshotHead {
   base::Instant written_at{};
   std::uint64_t last_cas = 0;        // The highest CAS value that a client may have seen.
   std::uint64_t flash_identity = 0;  // 0: no item is on flash.
-  bool has_any_name = false;         // Otherwise all names are short.
-
-  std::uint32_t version() const noexcept {
-    if (has_any_name) {
-      return kSnapshotVersionWithAnyName;
-    }
-    return flash_identity != 0 ? kSnapshotVersionWithFlash : kSnapshotVersion;
-  }
-  std::size_t item_head_bytes() const noexcept {
-    return kSnapshotItemHeadBytes + (has_any_name ? 1 : 0);
-  }
-  bool takes_name_of(std::size_t bytes) const noexcept {
-    return has_any_name ? bytes <= base::kStoreNameBytesMax
-                        : bytes != 0 && bytes <= base::kShortKeyBytesMax;
-  }
 };
 
 using SnapshotHeader = std::array<char, kSnapshotHeaderBytes>;
@@ -121,7 +102,9 @@ Number get_number(const char* from) noexcept {
   return number;
 }
 
-SnapshotHeader compose_snapshot_header(const SnapshotHead& head) noexcept;
+/// Only tests of the reader pass another `version`.
+SnapshotHeader compose_snapshot_header(const SnapshotHead& head,
+                                       std::uint32_t version = kSnapshotVersion) noexcept;
 SnapshotBlockHead compose_snapshot_block_head(SnapshotBlock kind, std::uint64_t number,
                                               std::string_view payload) noexcept;
 SnapshotTicket compose_snapshot_ticket(const flash::Entry& entry) noexcept;

@@ -95,10 +95,10 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(0, "not a kvferry snapshot: it does not begin with KVFSNAP");
   }
   const auto version = get_number<std::uint32_t>(header.data() + 8);
-  if (version < kSnapshotVersionMin || version > kSnapshotVersionWithAnyName) {
+  if (version < kSnapshotVersionMin || version > kSnapshotVersion) {
     return fail(8, "the snapshot has version " + number(version) +
                        "; this program reads versions " + number(kSnapshotVersionMin) + " to " +
-                       number(kSnapshotVersionWithAnyName));
+                       number(kSnapshotVersion));
   }
   const auto header_bytes = get_number<std::uint32_t>(header.data() + 12);
   if (header_bytes != kSnapshotHeaderBytes) {
@@ -110,8 +110,8 @@ bool SnapshotReader::on_header(std::string_view header) {
     return fail(kHeaderChecksumAt, "the header is damaged: its checksum does not match");
   }
   head_ = {.written_at = base::Instant{get_number<std::uint32_t>(header.data() + 16)},
-           .last_cas = get_number<std::uint64_t>(header.data() + 24),
-           .has_any_name = version == kSnapshotVersionWithAnyName};
+           .last_cas = get_number<std::uint64_t>(header.data() + 24)};
+  has_any_name_ = version == kSnapshotVersion;
   has_flash_ = version >= kSnapshotVersionWithFlash;
   if (!has_flash_) {
     handler_.on_head(head_);
@@ -128,7 +128,7 @@ bool SnapshotReader::on_block_head(std::string_view head) {
   if (has_flash_ && blocks_ == 0) {
     if (kind_ != static_cast<std::uint32_t>(SnapshotBlock::Flash) ||
         payload_bytes_ != kSnapshotFlashBytes) {
-      return fail(taken_bytes_, "block 0 does not identify the flash files, as version 3 requires");
+      return fail(taken_bytes_, "block 0 does not identify the flash files");
     }
     phase_ = Phase::Payload;
     return true;
@@ -169,7 +169,7 @@ bool SnapshotReader::on_payload(std::string_view payload) {
 
 bool SnapshotReader::on_flash(std::string_view payload) {
   head_.flash_identity = get_number<std::uint64_t>(&payload.front());
-  if (head_.flash_identity == 0 && !head_.has_any_name) {
+  if (head_.flash_identity == 0 && !has_any_name_) {
     return fail(taken_bytes_, "the identity of the flash files is 0");
   }
   handler_.on_head(head_);
@@ -204,8 +204,9 @@ bool SnapshotReader::on_items(std::string_view payload) {
       }
       continue;
     }
-    const std::size_t wanted =
-        item_phase_ == ItemPhase::Head ? head_.item_head_bytes() : key_bytes_;
+    const std::size_t wanted = item_phase_ == ItemPhase::Head
+                                   ? kSnapshotItemHeadBytes - (has_any_name_ ? 0 : 1)
+                                   : key_bytes_;
     const std::string_view part = rest.substr(0, wanted - item_piece_.size());
     item_piece_.append(part);
     rest.remove_prefix(part.size());
@@ -235,7 +236,7 @@ bool SnapshotReader::on_items(std::string_view payload) {
 bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
   const auto marks = static_cast<std::uint8_t>(head[0]);
   key_bytes_ = static_cast<unsigned char>(head[1]);
-  if (head_.has_any_name) {
+  if (has_any_name_) {
     key_bytes_ |= std::size_t{static_cast<unsigned char>(head.back())} << 8U;
   }
   value_left_ = get_number<std::uint32_t>(head.data() + 4);
@@ -247,11 +248,12 @@ bool SnapshotReader::on_item_head(std::string_view head, std::uint64_t at) {
                             number(value_left_) + " bytes; expected " +
                             number(kSnapshotTicketBytes));
   }
-  if (!head_.takes_name_of(key_bytes_)) {
+  if (has_any_name_ ? key_bytes_ > base::kStoreNameBytesMax
+                    : key_bytes_ == 0 || key_bytes_ > base::kShortKeyBytesMax) {
     return fail(at + 1, "the key of item " + number(items_) + " has " + number(key_bytes_) +
                             " bytes; expected " +
-                            (head_.has_any_name ? "at most " + number(base::kStoreNameBytesMax)
-                                                : "1 to " + number(base::kShortKeyBytesMax)));
+                            (has_any_name_ ? "at most " + number(base::kStoreNameBytesMax)
+                                           : "1 to " + number(base::kShortKeyBytesMax)));
   }
   if (value_left_ > kSnapshotValueBytesMax) {
     return fail(at + 4, "the value of item " + number(items_) + " has " + number(value_left_) +

@@ -79,6 +79,7 @@ class SnapshotReader {
   Phase phase_ = Phase::Header;
   ItemPhase item_phase_ = ItemPhase::Head;
   SnapshotHead head_;
+  bool has_any_name_ = false;      // Otherwise all names are short.
   bool has_flash_ = false;         // The first block is of the kind Flash.
   std::string piece_;              // A partial header, block head or payload.
   std::uint64_t taken_bytes_ = 0;  // Excludes piece_.

@@ -13,7 +13,7 @@ std::uint8_t marks_of(const ItemView& item) {
       (item.is_on_flash ? kSnapshotOnFlash : 0));
 }
 
-/// Pauses the flash log, so that no stub appears after the version has been chosen.
+/// Pauses the flash log, so that no stub appears after the identity has been chosen.
 SnapshotHead begin_snapshot(Store& store, base::Instant now) {
   SnapshotHead head{.written_at = store.wall_offset().to_wall(now), .last_cas = store.last_cas()};
   flash::Log* const log = store.config().flash;
@@ -22,7 +22,6 @@ SnapshotHead begin_snapshot(Store& store, base::Instant now) {
   }
   const StoreStats stats = store.snapshot();
   head.flash_identity = log != nullptr && stats.flash_items > 0 ? log->identity() : 0;
-  head.has_any_name = stats.curr_items - stats.hidden_items != stats.databases[0].short_items;
   return head;
 }
 
@@ -51,9 +50,7 @@ bool SnapshotSaver::step() {
 }
 
 void SnapshotSaver::on_item(const ItemView& item) {
-  // An item that the version cannot hold is newer than the snapshot, which may therefore miss it.
-  const bool fits_version = writer_.head().has_any_name || base::is_short_name(item.key);
-  if (item.value_bytes > kSnapshotValueBytesMax || !fits_version) {
+  if (item.value_bytes > kSnapshotValueBytesMax) {
     return;
   }
   Staged staged{.item = {.key = {},

@@ -6,22 +6,19 @@
 
 namespace kvferry::store {
 
-SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head)
-    : sink_(sink), head_(head) {
+SnapshotWriter::SnapshotWriter(SnapshotSink& sink, const SnapshotHead& head) : sink_(sink) {
   payload_.reserve(kSnapshotPayloadBytesMax);
   const SnapshotHeader header = compose_snapshot_header(head);
   write({header.data(), header.size()});
-  if (head.version() >= kSnapshotVersionWithFlash) {
-    std::array<char, kSnapshotFlashBytes> identity{};
-    put_number(identity.data(), head.flash_identity);
-    write_block(SnapshotBlock::Flash, {identity.data(), identity.size()});
-  }
+  std::array<char, kSnapshotFlashBytes> identity{};
+  put_number(identity.data(), head.flash_identity);
+  write_block(SnapshotBlock::Flash, {identity.data(), identity.size()});
 }
 
 void SnapshotWriter::add(const SnapshotItem& item) {
-  KVF_CHECK(value_bytes_left_ == 0 && head_.takes_name_of(item.key.size()) &&
+  KVF_CHECK(value_bytes_left_ == 0 && item.key.size() <= base::kStoreNameBytesMax &&
             item.value_bytes <= kSnapshotValueBytesMax);
-  std::array<char, kSnapshotItemHeadBytes + 1> head{};
+  std::array<char, kSnapshotItemHeadBytes> head{};
   head[0] = static_cast<char>(item.marks);
   head[1] = static_cast<char>(static_cast<unsigned char>(item.key.size()));
   put_number(head.data() + 2, item.exptime.millis_part());
@@ -30,7 +27,7 @@ void SnapshotWriter::add(const SnapshotItem& item) {
   put_number(head.data() + 12, item.exptime.seconds_part());
   put_number(head.data() + 16, item.cas);
   head.back() = static_cast<char>(item.key.size() >> 8U);
-  append({head.data(), head_.item_head_bytes()});
+  append({head.data(), head.size()});
   append(item.key);
   value_bytes_left_ = item.value_bytes;
   ++items_;

@@ -35,7 +35,6 @@ class SnapshotWriter {
   /// Writes the buffered items and the end block.
   void finish();
 
-  const SnapshotHead& head() const noexcept { return head_; }
   bool has_failed() const noexcept { return has_failed_; }
   std::uint64_t items() const noexcept { return items_; }
 
@@ -45,7 +44,6 @@ class SnapshotWriter {
   void write(std::string_view bytes);
 
   SnapshotSink& sink_;
-  const SnapshotHead head_;
   std::string payload_;
   std::uint64_t blocks_ = 0;
   std::uint64_t items_ = 0;

@@ -65,7 +65,6 @@ StoreStats& StoreStats::operator+=(const StoreStats& other) noexcept {
   for (std::size_t i = 0; i < databases.size(); ++i) {
     databases[i].items += other.databases[i].items;
     databases[i].expiring_items += other.databases[i].expiring_items;
-    databases[i].short_items += other.databases[i].short_items;
   }
   limit_maxbytes += other.limit_maxbytes;
   allocated_bytes += other.allocated_bytes;

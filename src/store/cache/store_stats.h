@@ -12,7 +12,6 @@ namespace kvferry::store {
 struct DatabaseStats {
   std::uint64_t items = 0;
   std::uint64_t expiring_items = 0;
-  std::uint64_t short_items = 0;  // Those for which base::is_short_name() holds.
 };
 
 struct StoreStats {

@@ -35,8 +35,8 @@ void Backups::start(const Storage& storage, BackupPromise outcome) {
   std::erase_if(verifications_, [](const std::future<void>& verification) {
     return verification.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
   });
-  base::Result<std::string> copy = storage.directory().back_up(
-      *storage.engine(), storage.layout_of_tables(), shared_.options.now_ms());
+  base::Result<std::string> copy =
+      storage.directory().back_up(*storage.engine(), shared_.options.now_ms());
   if (!copy) {
     outcome.set_value(explain_backup_failure(shared_, copy.error()));
     return;

@@ -16,10 +16,6 @@ void write_commit(Commit& commit, const Directory& directory, Shared& shared) {
     shared.disk.begin_commit(begin);
   }
   base::Result<void> written = directory.check_present();
-  // An earlier kvferry must find the new marker before it can find data that it would misread.
-  if (written && commit.state.layout() > directory.layout()) {
-    written = directory.mark(commit.state.layout());
-  }
   if (written) {
     written = commit.batch != nullptr ? commit.engine->write(*commit.batch, commit.calls_fsync)
                                       : commit.engine->sync();

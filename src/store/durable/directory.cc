@@ -81,8 +81,8 @@ int write_synced(const net::Fd& file, std::string_view text) {
   return error_number == 0 && ::fsync(file.get()) != 0 ? errno : error_number;
 }
 
-base::Result<void> write_marker(const fs::path& path, std::uint32_t version) {
-  const std::string text = encode_marker(version);
+base::Result<void> write_marker(const fs::path& path) {
+  const std::string text = encode_marker(kLayoutVersion);
   const net::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode));
   if (const int error_number = write_synced(file, text); error_number != 0) {
@@ -185,14 +185,12 @@ base::Result<std::unique_ptr<Directory>> Directory::open(const std::string& path
     return std::move(layout).error();
   }
   const bool is_store = *layout != 0;
-  if (auto marked = is_store ? base::Result<void>()
-                             : write_marker(absolute / kNewMarkerName, kLayoutWithJournal);
+  if (auto marked = is_store ? base::Result<void>() : write_marker(absolute / kNewMarkerName);
       !marked) {
     return std::move(marked).error();
   }
   std::unique_ptr<Directory> directory(new Directory(absolute.string(), std::move(lock)));
   directory->is_new_ = !is_store;
-  directory->layout_ = is_store ? *layout : kLayoutWithJournal;
   directory->last_commit_ = net::Fd(::openat(directory->lock_.get(), kLastCommitName,
                                              O_RDWR | O_CREAT | O_CLOEXEC, kPrivateFileMode));
   if (!directory->last_commit_.is_set()) {
@@ -221,15 +219,14 @@ base::Result<void> Directory::finish_creation() {
 }
 
 /// Only one digit changes, so the write is atomic and needs no free space.
-base::Result<void> Directory::mark(std::uint32_t version) const {
-  const std::string text = encode_marker(version);
+base::Result<void> Directory::mark() const {
+  const std::string text = encode_marker(kLayoutVersion);
   const net::Fd file(
       ::openat(lock_.get(), is_new_ ? kNewMarkerName : kMarkerName, O_WRONLY | O_CLOEXEC));
   if (const int error_number = write_synced(file, text); error_number != 0) {
     return base::Error::from_errno(std::string("IO error: cannot write ") + kMarkerName,
                                    error_number);
   }
-  layout_ = version;
   return {};
 }
 
@@ -337,8 +334,7 @@ DiskUsage Directory::usage() const {
   return found;
 }
 
-base::Result<std::string> Directory::back_up(Engine& engine, std::uint32_t layout,
-                                             std::int64_t now_ms) const {
+base::Result<std::string> Directory::back_up(Engine& engine, std::int64_t now_ms) const {
   const fs::path parent = fs::path(path_) / "backups";
   std::error_code error;
   std::size_t count = 0;
@@ -364,7 +360,7 @@ base::Result<std::string> Directory::back_up(Engine& engine, std::uint32_t layou
     step = engine.checkpoint((copy / kDataName).string());
   }
   if (step) {
-    step = write_marker(copy / kMarkerName, layout);
+    step = write_marker(copy / kMarkerName);
   }
   if (!step) {
     fs::remove_all(copy, error);
@@ -383,7 +379,7 @@ base::Result<std::string> Directory::set_aside(std::int64_t now_ms) const {
     step = make_directory(aside);
   }
   if (step) {
-    step = write_marker(aside / kMarkerName, std::max(layout(), kLayoutWithJournal));
+    step = write_marker(aside / kMarkerName);
   }
   if (!step) {
     return std::move(step).error();

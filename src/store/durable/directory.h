@@ -6,8 +6,7 @@
 //   backups/      copies, each of which is such a directory itself
 //   damaged/      the same, for the earlier data of a ring node that is refilling itself
 //
-// Threads: one at a time, except that another thread may call check_present(), note_commit(),
-//          layout() and mark().
+// Threads: one at a time, except that another thread may call check_present() and note_commit().
 #pragma once
 
 #include <atomic>
@@ -38,10 +37,8 @@ class Directory {
   /// Marks the directory as holding a complete database. Call it once RocksDB has created its
   /// files.
   base::Result<void> finish_creation();
-  /// Returns the layout version that the marker names.
-  std::uint32_t layout() const noexcept { return layout_; }
-  /// Changes the layout version that the marker names.
-  base::Result<void> mark(std::uint32_t version) const;
+  /// Makes the marker name kLayoutVersion. Call it before the first write.
+  base::Result<void> mark() const;
   std::string data_path() const { return data_path_of(path_); }
   static std::string data_path_of(const std::string& path);
 
@@ -62,8 +59,7 @@ class Directory {
   /// Leaves DiskUsage::table_bytes to the caller.
   DiskUsage usage() const;
   /// Returns the path of the new copy, which is named after `now_ms`.
-  base::Result<std::string> back_up(Engine& engine, std::uint32_t layout,
-                                    std::int64_t now_ms) const;
+  base::Result<std::string> back_up(Engine& engine, std::int64_t now_ms) const;
   /// Moves the data below `damaged/`, and returns its new path. No engine may be open, and the next
   /// open() finds a new directory.
   base::Result<std::string> set_aside(std::int64_t now_ms) const;
@@ -76,7 +72,6 @@ class Directory {
   std::string path_;
   net::Fd lock_;  // The directory itself.
   net::Fd last_commit_;
-  mutable std::atomic<std::uint32_t> layout_{0};
   bool is_new_ = false;
 };
 

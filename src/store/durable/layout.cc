@@ -193,7 +193,7 @@ std::string encode_state(const State& state) {
   }
   append_number(state.has_records ? 1 : 0, 1, out);
   append_number(state.is_closed ? 1 : 0, 1, out);
-  if (state.layout() >= kLayoutWithVersions) {
+  if (state.is_long()) {
     append_number(state.has_versioned_items ? 1 : 0, 1, out);
     append_number(state.provisional_since, sizeof(state.provisional_since), out);
   }
@@ -283,7 +283,7 @@ std::optional<State> parse_state(std::string_view bytes) noexcept {
     state.has_versioned_items = versioned == 1;
     state.provisional_since = reader.take<std::uint64_t>();
     const bool has_good_end = reader.rest().empty() || take_other_databases(reader, state);
-    if (versioned > 1 || !has_good_end || state.layout() < kLayoutWithVersions) {
+    if (versioned > 1 || !has_good_end || !state.is_long()) {
       return std::nullopt;
     }
   }

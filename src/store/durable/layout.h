@@ -36,13 +36,8 @@
 
 namespace kvferry::durable {
 
+/// src/store/FORMATS.md says what each version has added.
 inline constexpr std::uint32_t kLayoutVersion = 4;
-/// Layout 2 adds the journal, layout 3 versions in items and provisional counts, and layout 4 names
-/// that are not short. A directory is marked with the lowest layout that describes it, so that an
-/// earlier kvferry can open it.
-inline constexpr std::uint32_t kLayoutWithVersions = 3;
-inline constexpr std::uint32_t kLayoutWithJournal = 2;
-inline constexpr std::uint32_t kLayoutWithoutJournal = 1;
 
 enum class Space : char { Items = 'i', Records = 'r', Expiries = 'x' };
 inline constexpr std::string_view kStateKey = "s";
@@ -104,7 +99,7 @@ struct State {
   std::uint64_t commit_number = 0;
   std::uint64_t last_cas = 0;
   DatabaseState first{};  // Database 0. Only it has blind writes and delayed flushes.
-  /// The databases from 1 on. They exist, and the layout is 4, once a name that is not short has
+  /// The databases from 1 on. They exist once a name that is not short has
   /// been stored.
   std::vector<DatabaseState> others{};
   std::int64_t flush_at_ms = 0;  // The time of a delayed flush, or 0.
@@ -112,7 +107,7 @@ struct State {
   std::uint32_t purged_record_epoch = 0;
   bool has_records = false;  // A record has been stored in this epoch.
   bool is_closed = true;     // The last commit of an orderly close sets it.
-  // These two are stored only if one is set, which needs layout 3, or in layout 4.
+  // These two are stored only if one is set, or if `others` is not empty.
   bool has_versioned_items = false;  // A present item may carry a version.
   /// The first commit whose counts include items that blind writes have replaced, or 0.
   std::uint64_t provisional_since = 0;
@@ -139,13 +134,8 @@ struct State {
     return sum;
   }
   bool is_exact() const noexcept { return provisional_since == 0; }
-  /// Returns the lowest layout that describes the data, apart from the journal's own format.
-  std::uint32_t layout() const noexcept {
-    if (!others.empty()) {
-      return kLayoutVersion;
-    }
-    return has_versioned_items || !is_exact() ? kLayoutWithVersions : kLayoutWithoutJournal;
-  }
+  /// Whether the stored record goes on after `is_closed`.
+  bool is_long() const noexcept { return has_versioned_items || !is_exact() || !others.empty(); }
   friend bool operator==(const State&, const State&) = default;
 };
 

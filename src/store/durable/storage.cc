@@ -56,8 +56,7 @@ base::Result<void> Storage::open_engine(Engine::Mode mode) {
   shared_.gate.close();
   engine_.reset();
   if (mode == Engine::Mode::ReadWrite) {
-    if (auto marked = directory_->mark(std::max(directory_->layout(), kLayoutWithJournal));
-        !marked) {
+    if (auto marked = directory_->mark(); !marked) {
       return marked;
     }
   }
@@ -244,10 +243,10 @@ base::Result<void> Storage::finish() {
   if (auto written = commit_now(nullptr, state); !written) {
     return written;
   }
-  // The journal holds everything, so these steps may fail. The flush is skipped after a failed
+  // The journal holds everything, so the flush may fail. It is skipped after a failed
   // compaction, because it could wait for ever.
-  if (engine_->background_failures() == 0 && engine_->flush()) {
-    [[maybe_unused]] const base::Result<void> marked = directory_->mark(layout_of_tables());
+  if (engine_->background_failures() == 0) {
+    [[maybe_unused]] const auto flushed = engine_->flush();
   }
   return {};
 }

@@ -44,8 +44,6 @@ class Storage {
   /// Returns the state of the last commit that succeeded.
   const State& committed() const noexcept { return committed_; }
   void set_committed(const State& state) { committed_ = state; }
-  /// Returns the lowest layout that describes the committed data once it is in the tables.
-  std::uint32_t layout_of_tables() const { return settled(committed_, {}).layout(); }
   /// Makes the counts of committed() exact. REQUIRES: No write follows before the next reopen().
   base::Result<void> settle_counts();
 

@@ -1,6 +1,8 @@
 """A durable store that exceeds its cache overwrites keys without reading them, and keeps exact counts."""
 
+import contextlib
 import random
+import re
 import tarfile
 from pathlib import Path
 
@@ -34,8 +36,11 @@ def fixture_start(tmp_path, io, cleanup):
     return start
 
 
-def layout_of(path: Path) -> int:
-    return int((path / "KVFERRY").read_text().split()[-1])
+def has_blind_write(path: Path) -> bool:
+    """Looks in the journal for a mark, which has no value, and whose key is an item's."""
+    with contextlib.suppress(FileNotFoundError):
+        return any(re.search(rb"b\0{3}.\0{4}i", file.read_bytes(), re.DOTALL) for file in path.glob("data/journal-*"))
+    return False
 
 
 def fill(client, keys: int = KEYS):
@@ -67,7 +72,7 @@ def assert_exact_counts(server):
 
 def overwrite_until_blind(server, path: Path, chosen: random.Random):
     with connect(server) as client:
-        wait_for(lambda: pipeline(client, random_writes(chosen)) and layout_of(path) == 3, PATIENCE_SECONDS, "a write is blind")
+        wait_for(lambda: pipeline(client, random_writes(chosen)) and has_blind_write(path), PATIENCE_SECONDS, "a write is blind")
 
 
 def test_the_counts_are_exact_after_kills_under_pipelined_writes(start, tmp_path):
@@ -86,7 +91,6 @@ def test_the_counts_are_exact_after_kills_under_pipelined_writes(start, tmp_path
         server = start()
         assert_exact_counts(server)
     server.stop()
-    assert layout_of(tmp_path / "data") == 1
 
 
 def test_dbsize_in_a_pipeline_or_a_transaction_includes_the_writes_before_it(start):
@@ -143,4 +147,3 @@ def test_a_killed_follower_of_layout_3_opens_whole(start, tmp_path):
             assert info(client)["db0"].startswith("keys=450,expires=100")
         assert_exact_counts(server)
         server.stop()
-        assert layout_of(tmp_path / "data") == 3

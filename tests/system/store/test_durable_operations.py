@@ -75,7 +75,7 @@ def test_a_store_of_layout_1_can_be_read(kvferry, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["layout1_84ed51b", "layout2"])
-def test_a_killed_store_opens_whole_and_has_layout_1_after_a_stop(kvferry, tmp_path, name):
+def test_a_killed_store_opens_whole_and_has_no_journal_after_a_stop(kvferry, tmp_path, name):
     with tarfile.open(ROOT / ("tests/data/durable/%s.tar.gz" % name)) as archive:
         archive.extractall(tmp_path / "data")
     for _ in range(2):
@@ -85,9 +85,9 @@ def test_a_killed_store_opens_whole_and_has_layout_1_after_a_stop(kvferry, tmp_p
             expiries = pipeline(client, [("PEXPIRETIME", key) for key in range(300)])
             assert expiries == [(4_000_000_000_000 + key, -1, -2)[key % 3] for key in range(300)]
             assert info(client)["db0"].startswith("keys=200,expires=100")
-        assert (tmp_path / "data/KVFERRY").read_text().endswith("layout 2\n")
+        assert (tmp_path / "data/KVFERRY").read_text().endswith("layout 4\n")
         server.stop()
-        assert (tmp_path / "data/KVFERRY").read_text().endswith("layout 1\n")
+        assert (tmp_path / "data/KVFERRY").read_text().endswith("layout 4\n")
         assert not list((tmp_path / "data/data").glob("journal-*"))
 
 

@@ -131,7 +131,7 @@ def damage_version(data):
 
 
 @pytest.mark.parametrize("damage, message", [
-    (damage_cut, "the snapshot is truncated"), (damage_bit, "byte 48: block 0 is damaged: its checksum does not match"),
+    (damage_cut, "the snapshot is truncated"), (damage_bit, "byte 72: block 1 is damaged: its checksum does not match"),
     (damage_version, "byte 8: the snapshot has version 7; this program reads versions 1 to 4"),
     (lambda data: b"#!/bin/sh\n" * 100, "byte 0: not a kvferry snapshot: it does not begin with KVFSNAP"),
     (lambda data: data + b"x", "unexpected bytes after the end of the snapshot"),

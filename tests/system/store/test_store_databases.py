@@ -202,10 +202,9 @@ def with_snapshot(path) -> str:
     return store() + "kvferry:\n  store:\n    snapshot: %s\n" % path
 
 
-@pytest.mark.parametrize("keys, version",
-                         [({0: {"k" * 250: 1}}, 2), ({0: {"k" * 251: 1}}, 4), ({0: {"": 1}}, 4), ({1: {"k": 1}}, 4)],
+@pytest.mark.parametrize("keys", [{0: {"k" * 250: 1}}, {0: {"k" * 251: 1}}, {0: {"": 1}}, {1: {"k": 1}}],
                          ids=["short", "long", "empty", "database"])
-def test_a_format_rises_only_with_a_key_that_needs_it(kvferry, tmp_path, keys, version):
+def test_every_key_is_stored_in_the_newest_format(kvferry, tmp_path, keys):
     for config in (with_snapshot(tmp_path / "items.snap"), durable_pool(tmp_path / "data")):
         server = kvferry(config)
         with connect(server) as client:
@@ -217,8 +216,8 @@ def test_a_format_rises_only_with_a_key_that_needs_it(kvferry, tmp_path, keys, v
         with connect(server) as client:
             assert contents(client) == before
         server.stop()
-    assert (tmp_path / "items.snap").read_bytes()[8] == version
-    assert (tmp_path / "data/KVFERRY").read_text().endswith("layout %d\n" % (4 if version == 4 else 1))
+    assert (tmp_path / "items.snap").read_bytes()[8] == 4
+    assert (tmp_path / "data/KVFERRY").read_text().endswith("layout 4\n")
 
 
 def test_the_fixtures_of_formats_with_databases_open_whole(kvferry, tmp_path):

@@ -48,7 +48,6 @@ class FlashSnapshot : public testing::Test {
   FlashSnapshot() {
     FlashRig rig(options_);
     set(rig.store, "small", "value");
-    EXPECT_EQ(save(rig.store)[kVersionAt], 2);
     rig.store.store(Key("k"), {.client_flags = 7, .exptime = later(50)}, value_, kNow);
     rig.store.remove(Key("k"), {.is_invalidation = true, .new_cas = 99}, kNow);
     settle(*rig.log);
@@ -68,7 +67,7 @@ class FlashSnapshot : public testing::Test {
 };
 
 TEST_F(FlashSnapshot, ItemsSurviveRestartsWithoutBeingCopied) {
-  EXPECT_EQ(snapshot_[kVersionAt], 3);
+  EXPECT_EQ(snapshot_[kVersionAt], 4);
   for (std::uint64_t i = 0; i < 3; ++i) {
     EXPECT_LT(snapshot_.size(), 400U);
     FlashRig rig(options_);
@@ -131,7 +130,7 @@ TEST_F(FlashSnapshot, ASuccessorReadsBeforeItHasTheLockAndWritesAfter) {
   EXPECT_EQ(successor.client.get("meanwhile"), patterned(3, 1000));
 }
 
-TEST_F(FlashSnapshot, Version3NeedsItsFirstBlockAndWholeTickets) {
+TEST_F(FlashSnapshot, ASnapshotNeedsItsFirstBlockAndWholeTickets) {
   const auto error_of = [](const std::string& bytes) {
     Store store({});
     SnapshotLoader loader(store, kNow);
@@ -141,7 +140,7 @@ TEST_F(FlashSnapshot, Version3NeedsItsFirstBlockAndWholeTickets) {
   };
   EXPECT_EQ(error_of(snapshot_.erase(kSnapshotHeaderBytes,
                                      kSnapshotBlockHeadBytes + kSnapshotFlashBytes)),
-            "block 0 does not identify the flash files, as version 3 requires");
+            "block 0 does not identify the flash files");
   TextSink sink;
   SnapshotWriter writer(sink, {.flash_identity = 1});
   writer.add({.key = "k", .marks = kSnapshotOnFlash});

@@ -96,12 +96,13 @@ std::string block(SnapshotBlock kind, std::uint64_t number, std::string_view pay
   const SnapshotBlockHead head = compose_snapshot_block_head(kind, number, payload);
   return std::string(head.data(), head.size()).append(payload);
 }
+/// This and item_head() have version 2.
 std::string header() {
-  const SnapshotHeader bytes = compose_snapshot_header({});
+  const SnapshotHeader bytes = compose_snapshot_header({}, 2);
   return {bytes.data(), bytes.size()};
 }
 std::string item_head(std::uint8_t marks, std::uint8_t key_bytes, std::uint32_t value_bytes) {
-  std::string head(kSnapshotItemHeadBytes, '\0');
+  std::string head(kSnapshotItemHeadBytes - 1, '\0');
   head[0] = static_cast<char>(marks);
   head[1] = static_cast<char>(key_bytes);
   put_number(head.data() + 4, value_bytes);
@@ -222,7 +223,7 @@ TEST(Snapshot, SaysWhatDoesNotFitAndWhere) {
        "the value of item 0 has 1073741825 bytes; expected at most 1073741824"},
       {items(item_head(0, 9, 0)) + block(SnapshotBlock::End, 1, end_of(0, 24)), 96,
        "the snapshot ends within item 0"},
-      {snapshot_of({}) + "x", 72, "unexpected bytes after the end of the snapshot"},
+      {snapshot_of({}) + "x", 96, "unexpected bytes after the end of the snapshot"},
   };
   for (const auto& each : cases) {
     const Outcome outcome = read(each.bytes);

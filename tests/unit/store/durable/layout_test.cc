@@ -80,13 +80,12 @@ TEST(Layout, AStateHasOneLength) {
   EXPECT_FALSE(parse_state(bytes.substr(1)));
 }
 
-TEST(Layout, AStateWithOtherDatabasesHasLayout4) {
+TEST(Layout, AStateKeepsTheOtherDatabases) {
   State state{.others = std::vector<DatabaseState>(base::kStoreDatabases - 1)};
   EXPECT_EQ(parse_state(encode_state(state)), state);
   state.edit_database(15) = {.counts = {1, 2, 3}, .epoch = 5, .purged_epoch = 4};
   const std::string bytes = encode_state(state);
   EXPECT_EQ(parse_state(bytes), state);
-  EXPECT_EQ(state.layout(), 4U);
   EXPECT_FALSE(parse_state(bytes + '\0'));
   EXPECT_FALSE(parse_state(bytes.substr(0, bytes.size() - 1)));
 }

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <random>
+#include <ranges>
 #include <set>
 #include <string>
 #include <sys/syscall.h>
@@ -178,7 +179,7 @@ Pairs pairs_in(const Source& source, Space space, std::uint32_t epoch) {
   return pairs;
 }
 
-/// Checks that a directory without a journal has all that a reader of layout 1 relies on.
+/// Checks that a directory without a journal has exact counts, expiries and versions.
 void expect_complete_tables(const std::string& path, const Model& model) {
   const auto engine = Engine::open({.path = path + "/data",
                                     .mode = Engine::Mode::ReadOnly,
@@ -207,10 +208,21 @@ void expect_complete_tables(const std::string& path, const Model& model) {
   EXPECT_TRUE(pairs_in(*engine, Space::Records, state.record_epoch) == expected);
 }
 
-std::uint32_t layout_of(const std::string& path) {
-  std::string line;
-  std::getline(std::ifstream(path + "/KVFERRY"), line);
-  return parse_marker(line + "\n").value_or(0);
+bool has_blind_write(const std::string& path) {
+  // A mark has no value, and its key is an item's.
+  const auto is_mark = [](std::string_view change) {
+    return change.starts_with(std::string_view("b\0\0\0", 4)) &&
+           change.substr(5) == std::string_view("\0\0\0\0i", 5);
+  };
+  return std::ranges::any_of(
+      std::filesystem::directory_iterator(path + "/data"), [&](const auto& file) {
+        std::ifstream input(file.path(), std::ios::binary);
+        const std::string bytes(std::istreambuf_iterator<char>(input), {});
+        return file.path().filename().string().starts_with("journal-") &&
+               std::ranges::any_of(bytes | std::views::slide(10), [&](const auto& window) {
+                 return is_mark(std::string_view(window));
+               });
+      });
 }
 
 /// The parameter says whether the keys have versions.
@@ -318,10 +330,9 @@ struct SettlementTest : testing::TestWithParam<bool> {
     EXPECT_FALSE(database->close_result());
     ASSERT_TRUE(database->open());
   }
-  void expect_complete_after_a_stop(std::uint32_t layout) {
+  void expect_complete_after_a_stop() {
     database->release();
     expect_complete_tables(database->path(), model);
-    EXPECT_EQ(layout_of(database->path()), layout);
     ASSERT_TRUE(database->open());
   }
 
@@ -348,13 +359,11 @@ INSTANTIATE_TEST_SUITE_P(Versions, SettlementTest, testing::Bool());
 
 TEST_P(SettlementTest, CountsAndVersionsStayExactAcrossExpiryCrashesAndBackups) {
   SCOPED_TRACE("seed " + std::to_string(seed));
-  const std::uint32_t resting_layout = GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal;
   fill();
-  expect_complete_after_a_stop(kLayoutWithoutJournal);
-  EXPECT_EQ(layout_of(database->path()), kLayoutWithJournal);
+  expect_complete_after_a_stop();
   for (int round = 0; round < 3; ++round) {
     run_changes(150);
-    EXPECT_EQ(layout_of(database->path()), kLayoutWithVersions) << "no write was blind";
+    EXPECT_TRUE(has_blind_write(database->path()));
     let_items_expire();
     run_changes(20);
     crash();
@@ -362,10 +371,9 @@ TEST_P(SettlementTest, CountsAndVersionsStayExactAcrossExpiryCrashesAndBackups) 
     run_changes(60);
     const std::string backup = database->back_up().get().value();
     expect_complete_tables(backup, model);
-    EXPECT_EQ(layout_of(backup), resting_layout);
     run_changes(60);
     wait_for_exact_figures();
-    expect_complete_after_a_stop(resting_layout);
+    expect_complete_after_a_stop();
   }
 }
 
@@ -377,7 +385,7 @@ TEST_P(SettlementTest, AFailedCommitLeavesNoTraceInCountsVersionsOrTheExpiryInde
     fail_a_commit(clears);
     run_changes(20);
     wait_for_exact_figures();
-    expect_complete_after_a_stop(GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal);
+    expect_complete_after_a_stop();
   }
 }
 
@@ -403,7 +411,7 @@ TEST_P(SettlementTest, AFailedCommitIsUndoneAlthoughLaterJobsHaveRemovedItsItem)
   EXPECT_FALSE(wait().contains(JobStatus::Done));
   syncs_fail = false;
   wait_until([this] { return database->is_writable(); });
-  expect_complete_after_a_stop(kLayoutWithoutJournal);
+  expect_complete_after_a_stop();
 }
 
 TEST_P(SettlementTest, AFailedFlushKeepsAVersionThatOnlyItsItemHolds) {
@@ -424,7 +432,7 @@ TEST_P(SettlementTest, AFailedFlushKeepsAVersionThatOnlyItsItemHolds) {
   syncs_fail = false;
   wait_until([this] { return database->is_writable(); });
   run([](Transaction& transaction) { EXPECT_EQ(transaction.find_version("k"), "written"); });
-  expect_complete_after_a_stop(kLayoutWithVersions);
+  expect_complete_after_a_stop();
 }
 
 TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
@@ -447,7 +455,7 @@ TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
     wait_for_exact_figures();
   }
   crash();
-  expect_complete_after_a_stop(GetParam() ? kLayoutWithVersions : kLayoutWithoutJournal);
+  expect_complete_after_a_stop();
 }
 
 TEST(PublishedCounts, ShowsOnlyCountsThatWereTrueAtSomeCommit) {
