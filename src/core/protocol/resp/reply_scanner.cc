@@ -18,22 +18,35 @@ constexpr std::string_view kAggregateTypes = "*%~|>";
 }  // namespace
 
 ReplyScanner::Scan ReplyScanner::scan(std::string_view bytes) noexcept {
-  if (is_between_ && bytes.starts_with('*')) {
-    if (const ShortArray array = find_short_array(bytes); array.size_bytes != 0) {
-      type_ = '*';
-      element_count_ = array.element_count;
-      null_count_ = array.null_count;
-      return {.state = State::End, .taken_bytes = array.size_bytes};
-    }
-  }
   std::size_t at = 0;
-  while (at < bytes.size()) {
-    const Step step = take(bytes, at);
-    if (step != Step::Go) {
-      return {.state = step == Step::End ? State::End : State::Bad, .taken_bytes = at};
+  if (is_between_ && !bytes.empty()) {
+    if (const ShortHead head = short_aggregate_head(bytes); head.size_bytes != 0) {
+      type_ = bytes.front();
+      is_between_ = false;
+      begin_aggregate(head.element_count);
+      elements_left_ = head.element_count;
+      at = head.size_bytes;
     }
   }
-  return {.state = State::More, .taken_bytes = at};
+  Step step = Step::Go;
+  while (step == Step::Go) {
+    if (is_in_aggregate_ && phase_ == Phase::Type) {
+      const ShortElements skipped =
+          skip_short_elements({bytes.data() + at, bytes.size() - at}, elements_left_);
+      at += skipped.size_bytes;
+      elements_left_ = skipped.elements_left;
+      null_count_ += skipped.null_count;
+      if (elements_left_ == 0) {
+        step = end_reply();
+        break;
+      }
+    }
+    if (at == bytes.size()) {
+      return {.state = State::More, .taken_bytes = at};
+    }
+    step = take(bytes, at);
+  }
+  return {.state = step == Step::End ? State::End : State::Bad, .taken_bytes = at};
 }
 
 ReplyScanner::Step ReplyScanner::take(std::string_view bytes, std::size_t& at) noexcept {
@@ -156,9 +169,7 @@ ReplyScanner::Step ReplyScanner::on_count(std::int64_t count) noexcept {
   // An aggregate is replaced by its elements. An attribute only adds its own, because the element
   // that it describes is still to come.
   if (is_outermost() && !is_attribute) {
-    is_in_aggregate_ = true;
-    element_count_ = static_cast<std::uint32_t>(count * factor);
-    null_count_ = 0;
+    begin_aggregate(static_cast<std::uint32_t>(count * factor));
   }
   elements_left_ += count * factor;
   phase_ = Phase::Type;
@@ -167,9 +178,16 @@ ReplyScanner::Step ReplyScanner::on_count(std::int64_t count) noexcept {
 
 ReplyScanner::Step ReplyScanner::on_element() noexcept {
   phase_ = Phase::Type;
-  if (--elements_left_ != 0) {
-    return Step::Go;
-  }
+  return --elements_left_ != 0 ? Step::Go : end_reply();
+}
+
+void ReplyScanner::begin_aggregate(std::uint32_t element_count) noexcept {
+  is_in_aggregate_ = true;
+  element_count_ = element_count;
+  null_count_ = 0;
+}
+
+ReplyScanner::Step ReplyScanner::end_reply() noexcept {
   elements_left_ = 1;
   is_in_aggregate_ = false;
   is_between_ = true;

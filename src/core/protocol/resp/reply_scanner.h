@@ -63,6 +63,8 @@ class ReplyScanner {
   Step on_count(std::int64_t count) noexcept;
   /// An element, or the reply, has ended.
   Step on_element() noexcept;
+  void begin_aggregate(std::uint32_t element_count) noexcept;
+  Step end_reply() noexcept;
 
   Phase phase_ = Phase::Type;
   char type_ = 0;

@@ -125,6 +125,9 @@ RequestParser::Step RequestParser::read_count(std::string_view bytes) {
 RequestParser::Step RequestParser::read_elements(std::string_view bytes) {
   while (seen_count_ + places_.size() < arg_count_) {
     if (!has_length_) {
+      if (read_short_element(bytes)) {
+        continue;
+      }
       const Step step = read_length(bytes);
       if (step != Step::Go) {
         return step;
@@ -136,6 +139,19 @@ RequestParser::Step RequestParser::read_elements(std::string_view bytes) {
     }
   }
   return Step::Go;
+}
+
+/// Returns false, and changes nothing, unless a short argument that needs no stream is complete.
+inline bool RequestParser::read_short_element(std::string_view bytes) {
+  std::size_t end = at_;
+  const std::size_t size = take_short_bulk(bytes, end).size();
+  if (size == 0 || size >= std::min(limits_.bulk_bytes_max, limits_.stream_bytes_min) ||
+      is_skipping_ || !limits_.is_client_known) {
+    return false;
+  }
+  places_.push_back({.begin = end - base::kLineEndBytes - size, .size = size});
+  at_ = end;
+  return true;
 }
 
 RequestParser::Step RequestParser::read_length(std::string_view bytes) {

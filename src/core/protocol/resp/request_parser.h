@@ -72,6 +72,7 @@ class RequestParser {
   Outcome parse_inline(std::string_view bytes);
   Step read_count(std::string_view bytes);
   Step read_elements(std::string_view bytes);
+  bool read_short_element(std::string_view bytes);
   Step read_length(std::string_view bytes);
   Step read_element(std::string_view bytes);
   /// Finds the end of the line at at_. It returns Failed if the line is too long.

@@ -10,6 +10,8 @@ namespace {
 constexpr std::string_view kNullBulk = "$-1\r\n";
 constexpr std::string_view kNullOfVersionThree = "_\r\n";
 constexpr std::string_view kOkLine = "+OK\r\n";
+/// With more elements to come, the scanner reads each head, because it checks for an overflow.
+constexpr std::int64_t kShortElementsMax = std::int64_t{1} << 32;
 
 /// Unlike starts_with(), this compiles to a comparison of constant size.
 inline bool has_prefix(std::string_view bytes, std::string_view prefix) noexcept {
@@ -66,28 +68,40 @@ std::size_t short_reply_size(std::string_view bytes) noexcept {
   }
 }
 
-ShortArray find_short_array(std::string_view bytes) noexcept {
-  std::size_t count = 0;
-  std::size_t at = short_head_size(bytes, count);
-  if (at == 0) {
+ShortHead short_aggregate_head(std::string_view bytes) noexcept {
+  const char type = bytes.front();
+  if (type != '*' && type != '%' && type != '~') {
     return {};
   }
+  std::size_t count = 0;
+  const std::size_t size = short_head_size(bytes, count);
+  return {.size_bytes = size,
+          .element_count = static_cast<std::uint32_t>(type == '%' ? 2 * count : count)};
+}
+
+ShortElements skip_short_elements(std::string_view bytes, std::int64_t elements_left) noexcept {
+  std::size_t at = 0;
   std::uint32_t null_count = 0;
-  for (std::size_t left = count; left != 0; --left) {
-    if (at == bytes.size()) {
-      return {};
-    }
+  for (; elements_left != 0 && at != bytes.size(); --elements_left) {
     const std::string_view rest(bytes.data() + at, bytes.size() - at);
-    const std::size_t size = rest[0] == '$' ? short_bulk_size(rest) : short_reply_size(rest);
-    if (size == 0) {
-      return {};
+    std::size_t size = 0;
+    if (rest[0] == '$') {
+      size = short_bulk_size(rest);
+      null_count += size != 0 && rest[1] == '-' ? 1U : 0U;
+    } else if (const ShortHead head = short_aggregate_head(rest);
+               head.size_bytes != 0 && elements_left < kShortElementsMax) {
+      size = head.size_bytes;
+      elements_left += head.element_count;
+    } else {
+      size = rest[0] == ',' ? short_line_size(rest) : short_reply_size(rest);
+      null_count += size != 0 && rest[0] == '_' ? 1U : 0U;
     }
-    null_count += rest[0] == '_' || (rest[0] == '$' && rest[1] == '-') ? 1U : 0U;
+    if (size == 0) {
+      break;
+    }
     at += size;
   }
-  return {.size_bytes = at,
-          .element_count = static_cast<std::uint32_t>(count),
-          .null_count = null_count};
+  return {.size_bytes = at, .elements_left = elements_left, .null_count = null_count};
 }
 
 }  // namespace kvferry::resp

@@ -1,5 +1,6 @@
-// The fast path of ReplyScanner: measures a reply that is one line, one bulk string or a flat array
-// of them. Most replies have such a shape, and one stateless pass is several times as fast.
+// The fast path of ReplyScanner: measures short lines, bulk strings and heads of aggregates that
+// have arrived whole. Most replies consist of them, and one stateless pass is several times as
+// fast.
 //
 // Threads:   pure functions.
 #pragma once
@@ -18,14 +19,22 @@ inline constexpr std::size_t kShortDigitsMax = 6;
 /// and complete. Otherwise it returns 0, and the caller uses a ReplyScanner. The two always agree.
 std::size_t short_reply_size(std::string_view bytes) noexcept;
 
-struct ShortArray {
-  std::size_t size_bytes = 0;  // 0: the array is incomplete, malformed or not flat.
-  std::uint32_t element_count = 0;
+struct ShortHead {
+  std::size_t size_bytes = 0;       // 0: the head is incomplete, malformed or of another type.
+  std::uint32_t element_count = 0;  // A map has two for each pair.
+};
+
+/// Reads the head of the array, set or map that `bytes` begin with. They must not be empty.
+ShortHead short_aggregate_head(std::string_view bytes) noexcept;
+
+struct ShortElements {
+  std::size_t size_bytes = 0;
+  std::int64_t elements_left = 0;
   std::uint32_t null_count = 0;
 };
 
-/// Measures the array that `bytes` begin with, if short_reply_size() finds each of its elements.
-/// It does not check the type byte, so the caller must have seen that an array begins there.
-ShortArray find_short_array(std::string_view bytes) noexcept;
+/// Passes over the short and complete elements that `bytes` begin with, until none of
+/// `elements_left` remains. A nested aggregate adds its own elements to that number.
+ShortElements skip_short_elements(std::string_view bytes, std::int64_t elements_left) noexcept;
 
 }  // namespace kvferry::resp

@@ -1,6 +1,7 @@
 #include "core/protocol/resp/short_reply.h"
 
 #include <string>
+#include <tuple>
 
 #include <gtest/gtest.h>
 
@@ -45,42 +46,51 @@ TEST(ShortReply, AgreesWithTheScanner) {
   }
 }
 
-TEST(ShortArray, CountsTheElementsOfAFlatArrayAndLeavesOthers) {
-  const std::string whole = "*5\r\n$1\r\na\r\n$-1\r\n_\r\n:-1\r\n-ERR x\r\n";
-  const ShortArray array = find_short_array(whole + "+next\r\n");
-  EXPECT_EQ(array.size_bytes, whole.size());
-  EXPECT_EQ(array.element_count, 5U);
-  EXPECT_EQ(array.null_count, 2U);
-  EXPECT_EQ(find_short_array("*0\r\n").size_bytes, 4U);
-  for (std::size_t at = 1; at < whole.size(); ++at) {
-    EXPECT_EQ(find_short_array(whole.substr(0, at)).size_bytes, 0U) << at;
-  }
-  for (const char* bytes : {"*1\r\n*0\r\n", "*-1\r\n", "*01\r\n:1\r\n", "*1\r\n>0\r\n"}) {
-    EXPECT_EQ(find_short_array(bytes).size_bytes, 0U) << bytes;
+constexpr std::string_view kElements =
+    "$10\r\n0123456789\r\n$-1\r\n%1\r\n+OK\r\n~2\r\n_\r\n,1.5\r\n*0\r\n$0\r\n\r\n";
+
+TEST(ShortElements, PassesOverNestedAggregatesAndStopsBehindTheLastElement) {
+  const ShortElements all = skip_short_elements(std::string(kElements) + "+next\r\n", 5);
+  EXPECT_EQ(all.size_bytes, kElements.size());
+  EXPECT_EQ(all.elements_left, 0);
+  EXPECT_EQ(all.null_count, 2U);
+  for (std::size_t at = 0; at < kElements.size(); ++at) {
+    const ShortElements some = skip_short_elements(kElements.substr(0, at), 5);
+    EXPECT_LE(some.size_bytes, at);
+    EXPECT_GT(some.elements_left, 0) << at;
   }
 }
 
-/// A scanner that gets the first byte alone uses its state machine for the rest.
-void expect_same_scan_in_steps(std::string_view bytes) {
-  ReplyScanner at_once;
-  ReplyScanner in_steps;
-  const ReplyScanner::Scan found = at_once.scan(bytes);
-  in_steps.scan(bytes.substr(0, 1));
-  const ReplyScanner::Scan expected = in_steps.scan(bytes.substr(1));
-  EXPECT_EQ(found.state, expected.state) << bytes;
-  EXPECT_EQ(found.taken_bytes, expected.taken_bytes + 1) << bytes;
-  EXPECT_EQ(at_once.type(), in_steps.type()) << bytes;
-  EXPECT_EQ(at_once.element_count(), in_steps.element_count()) << bytes;
-  EXPECT_EQ(at_once.null_count(), in_steps.null_count()) << bytes;
+TEST(ShortElements, LeavesTheRestToTheScanner) {
+  for (const char* bytes : {"*-1\r\n", "*01\r\n:1\r\n", ">0\r\n", "|0\r\n", "#t\r\n"}) {
+    EXPECT_EQ(skip_short_elements(bytes, 1).size_bytes, 0U) << bytes;
+  }
+  // Further heads could make the number overflow.
+  EXPECT_EQ(skip_short_elements("*9\r\n", std::int64_t{1} << 62).size_bytes, 0U);
 }
 
-TEST(ShortArray, AgreesWithTheStateMachineOnDamagedArrays) {
-  const std::string whole = "*5\r\n$10\r\n0123456789\r\n$-1\r\n_\r\n+OK\r\n$0\r\n\r\n";
-  for (std::size_t at = 1; at < whole.size(); ++at) {
-    for (const char byte : std::string_view("*$_+:->0149x\r\n")) {
+/// Returns all that a scanner tells of the first reply, which it gets in pieces of `piece_bytes`.
+auto scan_in_pieces(std::string_view bytes, std::size_t piece_bytes) {
+  ReplyScanner scanner;
+  ReplyScanner::Scan scan{.state = ReplyScanner::State::More, .taken_bytes = 0};
+  std::size_t at = 0;
+  while (scan.state == ReplyScanner::State::More && at < bytes.size()) {
+    scan = scanner.scan(bytes.substr(at, piece_bytes));
+    at += scan.taken_bytes;
+  }
+  return std::tuple(scan.state, at, scanner.type(), scanner.element_count(), scanner.null_count());
+}
+
+/// A scanner that gets one byte at a time uses only its state machine.
+TEST(ShortElements, AgreesWithTheStateMachineOnDamagedAggregates) {
+  const std::string whole = "*5\r\n" + std::string(kElements);
+  for (std::size_t at = 0; at < whole.size(); ++at) {
+    for (const char byte : std::string_view("*%~|,$_+:->0149x\r\n")) {
       std::string bytes = whole + whole;
       bytes[at] = byte;
-      expect_same_scan_in_steps(bytes);
+      for (const std::size_t piece_bytes : {7U, 20U, 1000U}) {
+        EXPECT_EQ(scan_in_pieces(bytes, piece_bytes), scan_in_pieces(bytes, 1)) << bytes;
+      }
     }
   }
 }
