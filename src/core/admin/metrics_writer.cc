@@ -1,5 +1,6 @@
 #include "core/admin/metrics_writer.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -26,6 +27,12 @@ std::string seconds_text(std::uint64_t micros) {
 }
 
 void append_label_value(std::string& out, std::string_view value) {
+  const auto needs_care = [](char byte) {
+    return byte < ' ' || byte > '~' || byte == '"' || byte == '\\';
+  };
+  const auto* const plain_end = std::ranges::find_if(value, needs_care);
+  out.append(value.begin(), plain_end);
+  value = {plain_end, value.end()};
   while (!value.empty()) {
     const std::size_t size = base::utf8_character_bytes(value);
     const std::string_view character = value.substr(0, size == 0 ? 1 : size);
@@ -46,14 +53,34 @@ void append_label_value(std::string& out, std::string_view value) {
   }
 }
 
-void append_label(std::string& out, std::string_view name, std::string_view value) {
-  if (out.back() != '{') {
-    out += ',';
+/// Each label ends with a comma.
+void append_labels(std::string& out, const Labels& labels) {
+  for (const Label& label : labels) {
+    out += label.name;
+    out += "=\"";
+    append_label_value(out, label.value);
+    out += "\",";
   }
-  out += name;
-  out += "=\"";
-  append_label_value(out, value);
-  out += '"';
+}
+
+/// An exposed bucket of a histogram.
+struct Bound {
+  std::size_t buckets_end = 0;  // The first bucket of base::Histogram that lies above it.
+  std::string text;
+};
+
+std::vector<Bound> make_bounds() {
+  std::vector<Bound> bounds;
+  std::size_t end = 0;
+  for (unsigned exponent = kBoundExponentMin; exponent <= kBoundExponentMax; ++exponent) {
+    const std::uint64_t bound_us = std::uint64_t{1} << exponent;
+    while (end < base::Histogram::kBuckets && base::Histogram::upper_bound_us(end) <= bound_us) {
+      ++end;
+    }
+    bounds.push_back({.buckets_end = end, .text = seconds_text(bound_us)});
+  }
+  bounds.push_back({.buckets_end = base::Histogram::kBuckets, .text = "+Inf"});
+  return bounds;
 }
 
 }  // namespace
@@ -78,54 +105,48 @@ void MetricsWriter::open_family() {
   head_.clear();
 }
 
-void MetricsWriter::append_name(std::string_view suffix, const Labels& labels,
-                                std::string_view bound) {
+void MetricsWriter::append_name(std::string_view suffix, const Labels& labels) {
   text_ += name_;
   text_ += suffix;
-  if (!labels.empty() || !bound.empty()) {
+  if (!labels.empty()) {
     text_ += '{';
-    for (const Label& label : labels) {
-      append_label(text_, label.name, label.value);
-    }
-    if (!bound.empty()) {
-      append_label(text_, "le", bound);
-    }
-    text_ += '}';
+    append_labels(text_, labels);
+    text_.back() = '}';
   }
   text_ += ' ';
 }
 
 void MetricsWriter::sample(const Labels& labels, std::uint64_t value) {
   open_family();
-  append_name("", labels, "");
+  append_name("", labels);
   text_ += std::to_string(value);
   text_ += '\n';
 }
 
 void MetricsWriter::sample(const Labels& labels, double value) {
   open_family();
-  append_name("", labels, "");
+  append_name("", labels);
   text_ += number_text(value);
   text_ += '\n';
 }
 
 void MetricsWriter::histogram(const Labels& labels, const base::HistogramSum& sum) {
   open_family();
+  static const std::vector<Bound> kBounds = make_bounds();
+  std::string head = name_ + "_bucket{";
+  append_labels(head, labels);
+  head += "le=\"";
   std::uint64_t seen = 0;
   std::size_t next = 0;
-  for (unsigned exponent = kBoundExponentMin; exponent <= kBoundExponentMax; ++exponent) {
-    const std::uint64_t bound_us = std::uint64_t{1} << exponent;
-    while (next < base::Histogram::kBuckets && base::Histogram::upper_bound_us(next) <= bound_us) {
+  for (const Bound& bound : kBounds) {
+    while (next < bound.buckets_end) {
       seen += sum.count(next++);
     }
-    append_name("_bucket", labels, seconds_text(bound_us));
-    text_ += std::to_string(seen) + "\n";
+    text_.append(head).append(bound.text).append("\"} ").append(std::to_string(seen)) += '\n';
   }
-  append_name("_bucket", labels, "+Inf");
-  text_ += std::to_string(sum.total()) + "\n";
-  append_name("_sum", labels, "");
+  append_name("_sum", labels);
   text_ += seconds_text(sum.sum_us()) + "\n";
-  append_name("_count", labels, "");
+  append_name("_count", labels);
   text_ += std::to_string(sum.total()) + "\n";
 }
 

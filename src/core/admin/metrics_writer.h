@@ -63,7 +63,7 @@ class MetricsWriter {
 
  private:
   void open_family();
-  void append_name(std::string_view suffix, const Labels& labels, std::string_view bound);
+  void append_name(std::string_view suffix, const Labels& labels);
 
   std::string text_;
   std::string name_;

@@ -220,7 +220,7 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
     if (!made) {
       return std::move(made).error();
     }
-    servers_.push_back(std::move(made).value());
+    add_server(std::move(made).value());
     if (twin != nullptr) {
       servers_.back()->take_address(*twin);
     }
@@ -241,16 +241,16 @@ base::Result<void> PoolKeeper::fill_servers(const PoolKeeper* before, const Pool
 
 void PoolKeeper::follow_layout(bool is_urgent) {
   Servers before = std::exchange(servers_, {});
+  auto unclaimed = std::exchange(by_identity_, {});
+  by_label_.clear();
   std::vector<ServerKeeper*> added;
   for (placement::ServerOptions& server :
        with_credentials(servers_of(*layouts_->layout(), options_), options_)) {
-    const auto found = std::ranges::find_if(
-        before, [&server](const auto& kept) { return kept != nullptr && kept->is_same(server); });
-    if (found != before.end()) {
-      (*found)->update(std::move(server));
-      servers_.push_back(std::move(*found));
+    if (const auto found = unclaimed.extract(identity_of(server))) {
+      before[found.mapped()]->update(std::move(server));
+      add_server(std::move(before[found.mapped()]));
     } else {
-      servers_.push_back(
+      add_server(
           ServerKeeper::make({context_, options_, tls_}, std::move(server), nullptr).value());
       added.push_back(servers_.back().get());
       if (!before.empty()) {
@@ -484,16 +484,20 @@ void PoolKeeper::start() {
   }
 }
 
+void PoolKeeper::add_server(std::unique_ptr<ServerKeeper> server) {
+  by_label_.try_emplace(server->server().label, server.get());
+  by_identity_.emplace(identity_of(server->server()), servers_.size());
+  servers_.push_back(std::move(server));
+}
+
 ServerKeeper* PoolKeeper::find(const std::string& label) const {
-  const auto found = std::ranges::find_if(
-      servers_, [&label](const auto& server) { return server->server().label == label; });
-  return found == servers_.end() ? nullptr : found->get();
+  const auto found = by_label_.find(label);
+  return found == by_label_.end() ? nullptr : found->second;
 }
 
 const ServerKeeper* PoolKeeper::find_same(const placement::ServerOptions& server) const {
-  const auto found =
-      std::ranges::find_if(servers_, [&server](const auto& kept) { return kept->is_same(server); });
-  return found == servers_.end() ? nullptr : found->get();
+  const auto [first, end] = by_identity_.equal_range(identity_of(server));
+  return first == end ? nullptr : servers_[first->second].get();
 }
 
 base::WallTime PoolKeeper::ejected_at(const std::string& label) const {

@@ -10,11 +10,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <unordered_map>
 #include <vector>
 
 #include "core/base/result.h"
@@ -93,6 +96,12 @@ class PoolKeeper {
 
  private:
   using Servers = std::vector<std::unique_ptr<ServerKeeper>>;
+  /// A server with the same identity keeps its state across a reload or a new layout.
+  using Identity = std::tuple<std::uint16_t, bool, std::string, std::string>;
+
+  static Identity identity_of(const placement::ServerOptions& server) {
+    return {server.port, server.is_unix, server.host, server.name};
+  }
 
   PoolKeeper(Context context, backend::PoolOptions options);
 
@@ -110,6 +119,7 @@ class PoolKeeper {
   std::vector<pool::SnapshotShard> make_shards() const;
   std::vector<bool> find_live_shards(std::size_t shard_count) const;
   void log_hint(const std::string& label, std::string_view hint);
+  void add_server(std::unique_ptr<ServerKeeper> server);
   ServerKeeper* find(const std::string& label) const;
   const ServerKeeper* find_same(const placement::ServerOptions& server) const;
 
@@ -120,9 +130,11 @@ class PoolKeeper {
   std::shared_ptr<backend::ConnectRate> connect_rate_;
   std::shared_ptr<pool::RedisShared> redis_;                         // Of a Redis pool.
   std::shared_ptr<pubsub::SharedSubscriptionCounts> subscriptions_;  // Of a Redis pool.
-  std::unique_ptr<LayoutKeeper> layouts_;    // Null for a fixed list of servers.
-  Servers servers_;                          // In the order of the snapshot.
-  std::set<std::string_view> logged_hints_;  // String literals.
+  std::unique_ptr<LayoutKeeper> layouts_;  // Null for a fixed list of servers.
+  Servers servers_;                        // In the order of the snapshot.
+  std::unordered_map<std::string, ServerKeeper*> by_label_;
+  std::multimap<Identity, std::size_t> by_identity_;  // Indexes into servers_.
+  std::set<std::string_view> logged_hints_;           // String literals.
   // snapshot() keeps these up to date.
   mutable std::shared_ptr<const pool::PoolSnapshot> snapshot_;
   mutable std::vector<bool> is_live_;  // The shards in the placement of snapshot_.

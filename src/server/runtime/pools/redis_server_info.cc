@@ -72,19 +72,20 @@ void RedisServerInfo::follow(const std::shared_ptr<const pool::PoolSnapshot>& sn
   const bool was_syncing = snapshot_ != nullptr && syncs_functions();
   snapshot_ = snapshot;
   std::vector<std::unique_ptr<Server>> before = std::exchange(servers_, {});
+  auto unclaimed = std::exchange(by_label_, {});
   for (std::size_t i = 0; i < snapshot->options.servers.size(); ++i) {
     const std::string& label = snapshot->options.servers[i].label;
-    const auto kept = std::ranges::find_if(
-        before, [&](const auto& server) { return server != nullptr && server->label == label; });
-    if (kept == before.end()) {
+    const auto kept = unclaimed.extract(label);
+    if (kept.empty()) {
       servers_.push_back(std::make_unique<Server>(*this));
       servers_.back()->label = label;
       servers_.back()->has_joined = !is_first_round_;
     } else {
-      servers_.push_back(std::move(*kept));
+      servers_.push_back(std::move(before[kept.mapped()]));
     }
     Server& server = *servers_.back();
     server.index = i;
+    by_label_.emplace(label, i);
     if (snapshot->addresses[i].is_set() && !(server.address == snapshot->addresses[i])) {
       server.address = snapshot->addresses[i];
       ask_soon(server, base::Millis(0));
@@ -138,9 +139,8 @@ void RedisServerInfo::on_failed(const std::string& label) {
 }
 
 RedisServerInfo::Server* RedisServerInfo::find(const std::string& label) const {
-  const auto found =
-      std::ranges::find_if(servers_, [&](const auto& server) { return server->label == label; });
-  return found == servers_.end() ? nullptr : found->get();
+  const auto [first, end] = by_label_.equal_range(label);
+  return first == end ? nullptr : servers_[first->second].get();
 }
 
 void RedisServerInfo::describe(front::RespOptions& options) const {

@@ -139,6 +139,7 @@ class RedisServerInfo {
   Context context_;
   std::shared_ptr<const pool::PoolSnapshot> snapshot_;
   std::vector<std::unique_ptr<Server>> servers_;
+  std::multimap<std::string, std::size_t> by_label_;  // Indexes into servers_.
   config::RedisClientOptions clients_;
   std::map<Program, std::vector<redis::CommandDefinition>> learned_;
   std::shared_ptr<const redis::ExtraCommands> commands_;

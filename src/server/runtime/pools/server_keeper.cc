@@ -151,11 +151,6 @@ void ServerKeeper::start() {
   await_check();
 }
 
-bool ServerKeeper::is_same(const placement::ServerOptions& other) const {
-  return server_.host == other.host && server_.port == other.port && server_.name == other.name &&
-         server_.is_unix == other.is_unix;
-}
-
 bool ServerKeeper::is_resolving() const {
   return dns_ != nullptr && !address_.is_set() && !health_->is_down();
 }

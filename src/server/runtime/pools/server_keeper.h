@@ -81,9 +81,7 @@ class ServerKeeper {
   void mark_as_joining() { may_be_absent_ = true; }
   /// Starts the name lookup and the health checks.
   void start();
-  /// Returns true if `other` has the same host, port and name.
-  bool is_same(const placement::ServerOptions& other) const;
-  /// Takes the weight and the zone of a new layout. Requires is_same(server).
+  /// Takes the weight and the zone of a new layout. The host, port and name must be the same.
   void update(placement::ServerOptions server) { server_ = std::move(server); }
 
   const placement::ServerOptions& server() const { return server_; }
