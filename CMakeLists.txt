@@ -22,7 +22,7 @@ include(KvferryLibrary)
 
 enable_testing()
 
-# The layers and their modules, from the bottom up. A module may include only those listed before it (docs/style.md has the table).
+# The layers and their modules, from the bottom up. A module may include only those listed before it (docs/internals/style.md has the table).
 add_subdirectory(src/core/base)
 add_subdirectory(src/core/net)
 add_subdirectory(src/core/takeover)

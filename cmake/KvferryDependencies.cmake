@@ -1,4 +1,4 @@
-# Finds the libraries. docs/dependencies.md gives the reason for each.
+# Finds the libraries. docs/internals/dependencies.md gives the reason for each.
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 find_package(OpenSSL 3 REQUIRED COMPONENTS Crypto SSL)

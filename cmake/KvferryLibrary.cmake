@@ -3,7 +3,7 @@
 # Defines the library kvf_<module> from every source in the current folder and its subfolders, plus the GENERATED sources and
 # minus those in EXCLUDE. A subfolder with its own CMakeLists.txt is another module.
 # When tests are built, the sources at the same path below tests/unit/ become the program <module>_test.
-# DEPS are other modules (docs/style.md says which are allowed), LIBS are external libraries that only this module's sources
+# DEPS are other modules (docs/internals/style.md says which are allowed), LIBS are external libraries that only this module's sources
 # need, and TEST_DEPS are modules that only its tests need.
 include(GoogleTest)
 

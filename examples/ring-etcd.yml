@@ -1,4 +1,4 @@
-# A node of a ring that claims its token in etcd and finds the others there; see docs/cluster-reference.md.
+# A node of a ring that claims its token in etcd and finds the others there; see docs/reference/ring.md.
 # Other nodes differ in their addresses, and in rack or tokens.
 dyn_o_mite:
   datacenter: dc1

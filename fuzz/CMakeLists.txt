@@ -1,4 +1,4 @@
-# Fuzz targets; see docs/testing.md.
+# Fuzz targets; see docs/internals/testing.md.
 #
 # kvferry_fuzz_target(<name> SOURCES ... DEPS ...)
 #

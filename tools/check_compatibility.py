@@ -5,7 +5,7 @@ Usage: check_compatibility.py [ROOT]
 
 - Every case, unit test and system test that the tables name exists; a * in the name of a case stands for at least one.
 - Every case in tests/cases/lua and tests/cases/better/lua is named.
-- Every function in the section "All names" of docs/routelib.md is named.
+- Every function in the section "All names" of docs/reference/routelib.md is named.
 
 Every problem is one line: file:line: what is wrong. Exit status 0 when there is none.
 """
@@ -16,7 +16,7 @@ import sys
 from pathlib import Path
 
 DOCUMENT = "tests/COMPATIBILITY.md"
-API = "docs/routelib.md"
+API = "docs/reference/routelib.md"
 CASES = "tests/cases"
 CASE_FOLDERS = ("lua", "better/lua")
 NAME = re.compile(r"`([^`]+)`")

@@ -120,9 +120,9 @@ def check_index(root):
     readme = root / "README.md"
     text = readme.read_text(encoding="utf-8") if readme.is_file() else ""
     linked = {match[1] for match in LINK.finditer(text)}
-    for page in sorted((root / "docs").glob("*.md")):
-        if f"docs/{page.name}" not in linked:
-            yield f"README.md:1: the table of documents lacks docs/{page.name}"
+    for page in sorted(page.relative_to(root) for page in (root / "docs").rglob("*.md")):
+        if str(page) not in linked:
+            yield f"README.md:1: the table of documents lacks {page}"
 
 
 def check_tree(root):

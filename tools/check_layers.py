@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Checks the form of src/ against docs/style.md: which module includes which, sizes, and a few forbidden words.
+"""Checks the form of src/ against docs/internals/style.md: which module includes which, sizes, and a few forbidden words.
 
 Usage: check_layers.py [ROOT]
 
 The rules about includes are read from the table between the markers "layers: begin" and "layers: end" in
-docs/style.md, so that the document cannot drift from the check. Every problem is one line: file:line: what is wrong.
+docs/internals/style.md, so that the document cannot drift from the check. Every problem is one line: file:line: what is wrong.
 Exit status 0 when there is none. Notes (long files) do not fail.
 """
 
@@ -47,7 +47,7 @@ def read_table(text):
     """Returns {module: set of names}, in the order of the table; a name is a module, a group, a header or "all"."""
     begin, end = text.find("<!-- layers: begin -->"), text.find("<!-- layers: end -->")
     if begin < 0 or end < begin:
-        raise TableError("docs/style.md: no table between the markers 'layers: begin' and 'layers: end'")
+        raise TableError("docs/internals/style.md: no table between the markers 'layers: begin' and 'layers: end'")
     table = {}
     for line in text[begin:end].splitlines():
         cells = [cell.strip() for cell in line.strip().strip("|").split("|")]
@@ -55,10 +55,10 @@ def read_table(text):
             continue
         module = CODE_SPAN.findall(cells[0])[0]
         if module in table:
-            raise TableError(f"docs/style.md: module {module} has two rows")
+            raise TableError(f"docs/internals/style.md: module {module} has two rows")
         table[module] = {"all"} if cells[1] == "all" else set(CODE_SPAN.findall(cells[1]))
     if not table:
-        raise TableError("docs/style.md: the table of modules has no rows")
+        raise TableError("docs/internals/style.md: the table of modules has no rows")
     return table
 
 
@@ -112,7 +112,7 @@ def is_allowed(module, included, table):
 def check_includes(path, lines, table):
     module = module_of(path, table)
     if not module:
-        yield 1, "lies in no module of the table in docs/style.md"
+        yield 1, "lies in no module of the table in docs/internals/style.md"
         return
     for number, line in enumerate(lines, 1):
         if PUBLIC_INCLUDE.match(line) and module not in PUBLIC_MODULES:
@@ -182,9 +182,9 @@ def check_modules(src, table):
     groups = {parent for module in table for parent in Path(module).parents if parent.as_posix() not in table}
     folders = {path.relative_to(src) for group in groups for path in (src / group).glob("*") if path.is_dir()} - groups
     for module in sorted({folder.as_posix() for folder in folders} - set(table)):
-        yield f"src/{module}:1: has no row in the table of docs/style.md"
+        yield f"src/{module}:1: has no row in the table of docs/internals/style.md"
     for module in sorted(module for module in table if not (src / module).is_dir()):
-        yield f"docs/style.md:1: the table names module {module}, which does not exist"
+        yield f"docs/internals/style.md:1: the table names module {module}, which does not exist"
 
 
 def check_folders(root):
@@ -215,12 +215,12 @@ def check_tree(root):
     """Returns (problems, notes), each a list of lines."""
     problems, notes = [], []
     try:
-        table = read_table((root / "docs/style.md").read_text(encoding="utf-8"))
+        table = read_table((root / "docs/internals/style.md").read_text(encoding="utf-8"))
     except (OSError, TableError) as error:
         return [str(error)], []
     cycle = find_cycle(table)
     if cycle:
-        problems.append(f"docs/style.md:1: the table of modules has a cycle: {' -> '.join(cycle)}")
+        problems.append(f"docs/internals/style.md:1: the table of modules has a cycle: {' -> '.join(cycle)}")
     problems += check_modules(root / "src", table)
     problems += check_folders(root)
     problems += [problem for module in LAYERED_MODULES for problem in check_circles(root / "src", module)]

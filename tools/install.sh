@@ -10,7 +10,7 @@ set -eu
 if ! command -v apt-get >/dev/null 2>&1; then
   [ "$*" != run ] || exec "$(dirname "$0")/check_requirements.sh"
   echo "tools/install.sh: the packaging and test tools come from Debian, and this system has no apt." >&2
-  echo "docs/testing.md shows how to test a build on other systems." >&2
+  echo "docs/internals/testing.md shows how to test a build on other systems." >&2
   exit 1
 fi
 

@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "release"
 # Any unit test may read or include these.
 SHARED_INPUTS = ("CMakeLists.txt", "CMakePresets.json", "cmake/", "tests/data/", "tests/support/", "examples/",
-                 "docs/configuration.md", "docs/metrics.md")
+                 "docs/reference/configuration.md", "docs/reference/metrics.md")
 
 
 @dataclass(frozen=True)

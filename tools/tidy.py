@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs clang-tidy on the new and changed C++ files, and reports all findings. docs/testing.md describes the rules.
+"""Runs clang-tidy on the new and changed C++ files, and reports all findings. docs/internals/testing.md describes the rules.
 
 KVFERRY_TIDY_BASE   the commit to compare with
 KVFERRY_TIDY_CACHE  the folder that records clean results (default: ~/.cache/kvferry/tidy)

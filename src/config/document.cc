@@ -66,7 +66,7 @@ for those about servers. A [ring node](#ring-node) has settings of its own.
 
 A pool's dialect sets its defaults. Unless `dialect:` names it, the dialect is
 
-- `dynomite` if the pool has a setting that only Dynomite has, such as `dyn_listen`, which makes it the file's one [ring node](ring.md);
+- `dynomite` if the pool has a setting that only Dynomite has, such as `dyn_listen`, which makes it the file's one [ring node](../ring.md);
 - `kvferry` if the pool has `protocol:`;
 - `nutcracker` otherwise.
 

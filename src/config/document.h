@@ -1,4 +1,4 @@
-// Generates docs/configuration.md from the key tables.
+// Generates docs/reference/configuration.md from the key tables.
 //
 // Threads: pure functions.
 #pragma once

@@ -1,7 +1,7 @@
 // A Problem is an error, warning or notice about a configuration, with its position and remedy.
 //
 // It is printed as `file:line:column: error: pool 'p': ...`, the marked source line, and at most
-// one hint (docs/configuration.md). Secrets in the source line are masked.
+// one hint (docs/reference/configuration.md). Secrets in the source line are masked.
 // Threads: plain values.
 #pragma once
 

@@ -3,7 +3,7 @@
 //
 // Clients and statistics see the same as with fanout::SplitGet: each key counts as a request.
 //
-// Source:    docs/routelib.md, "Gets of several keys".
+// Source:    docs/reference/routelib.md, "Gets of several keys".
 // Lifetime:  it must outlive the calls that it has accepted.
 // Threads:   one worker.
 #pragma once

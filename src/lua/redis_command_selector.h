@@ -6,7 +6,7 @@
 //
 // Categories and groups cover routed commands and EXEC. Other commands must be selected by name.
 //
-// Source:    docs/routelib.md, "Attaching commands".
+// Source:    docs/reference/routelib.md, "Attaching commands".
 // Threads:   values.
 #pragma once
 

@@ -1,6 +1,6 @@
 // The built-in route library is Lua text in the program, which users name in place of a file.
 //
-// Source:  docs/routelib.md. The text is in src/lua/routelib/.
+// Source:  docs/reference/routelib.md. The text is in src/lua/routelib/.
 // Threads: any. The text is constant, and valid until the process ends.
 #pragma once
 

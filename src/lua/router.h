@@ -1,7 +1,7 @@
 // Router selects a generator or native route by command and key prefix, without running Lua.
 // A generator runs a script's route function, and a native route is one that is written in C++.
 //
-// Source:  docs/routelib.md, "Routers".
+// Source:  docs/reference/routelib.md, "Routers".
 // Threads: one worker.
 #pragma once
 

@@ -1,4 +1,4 @@
-"""Judges waits and elections by the limits in docs/cluster-reference.md."""
+"""Judges waits and elections by the limits in docs/reference/ring.md."""
 
 import dataclasses
 import math

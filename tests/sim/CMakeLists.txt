@@ -1,4 +1,4 @@
-# Deterministic simulations of whole rings; see docs/testing.md.
+# Deterministic simulations of whole rings; see docs/internals/testing.md.
 add_executable(sim_test
   cluster.cc
   cluster_sim_test.cc

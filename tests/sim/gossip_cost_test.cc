@@ -1,5 +1,5 @@
 // What gossip costs a node, and how fast it is, by the size of the ring
-// (docs/cluster-reference.md).
+// (docs/reference/ring.md).
 #include <cstdio>
 #include <vector>
 

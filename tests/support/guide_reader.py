@@ -6,7 +6,7 @@ from support.kvferry import ROOT
 from support.packaged_hosts import PackagedHosts
 
 GUIDE = ROOT / "docs/ring.md"
-REFERENCE = ROOT / "docs/cluster-reference.md"
+REFERENCE = ROOT / "docs/reference/ring.md"
 RUNBOOK = ROOT / "docs/ring-runbook.md"
 
 

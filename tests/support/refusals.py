@@ -1,4 +1,4 @@
-"""Sends each command to a way of starting kvferry and to a server, and keeps the list of refusals in docs/commands.md.
+"""Sends each command to a way of starting kvferry and to a server, and keeps the list of refusals in docs/reference/commands.md.
 
 A refusal is an error that the server does not give to the same request. Any other difference must be one that the page explains.
 """

@@ -29,8 +29,8 @@ MODULES = ["base", "protocol/memcache", "call", "pool", "config", "app"]
 @pytest.fixture
 def tree(tmp_path):
     """A small tree without problems; tests add one and look for it."""
-    (tmp_path / "docs").mkdir()
-    (tmp_path / "docs/style.md").write_text(TABLE)
+    (tmp_path / "docs/internals").mkdir(parents=True)
+    (tmp_path / "docs/internals/style.md").write_text(TABLE)
     for module in MODULES:
         folder = tmp_path / "src" / module
         folder.mkdir(parents=True)
@@ -122,7 +122,7 @@ def test_modules_and_rows_match(tree):
 
 
 def test_a_module_inside_another_has_its_own_row(tree):
-    (tree / "docs/style.md").write_text(TABLE.replace("| `app` |", "| `pool/redis` | `pool` | |\n| `app` |"))
+    (tree / "docs/internals/style.md").write_text(TABLE.replace("| `app` |", "| `pool/redis` | `pool` | |\n| `app` |"))
     put(tree, "src/pool/redis/README.md", "# redis\n")
     put(tree, "src/pool/redis/x.cc", '#include "pool/a.h"\n')
     assert problems(tree) == []
@@ -131,17 +131,17 @@ def test_a_module_inside_another_has_its_own_row(tree):
 
 
 def test_a_row_without_a_module_is_a_problem(tree):
-    (tree / "docs/style.md").write_text(TABLE.replace("| `app` | all | |", "| `app` | all | |\n| `gone` | `base` | |"))
+    (tree / "docs/internals/style.md").write_text(TABLE.replace("| `app` | all | |", "| `app` | all | |\n| `gone` | `base` | |"))
     assert "names module gone" in problems(tree)[0]
 
 
 def test_a_cycle_of_the_table_is_found(tree):
-    (tree / "docs/style.md").write_text(TABLE.replace("| `base` | |", "| `base` | `pool` |"))
+    (tree / "docs/internals/style.md").write_text(TABLE.replace("| `base` | |", "| `base` | `pool` |"))
     assert "cycle" in problems(tree)[0]
 
 
 def test_a_missing_table_is_a_problem(tree):
-    (tree / "docs/style.md").write_text("no table\n")
+    (tree / "docs/internals/style.md").write_text("no table\n")
     assert "no table" in problems(tree)[0]
 
 

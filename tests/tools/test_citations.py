@@ -13,7 +13,8 @@ PAGE = "# One\n\n## Two `words`\n\n```sh\n# Fenced\n```\n"
 
 
 def problems(root, files):
-    for name, text in {"README.md": "[a](docs/a.md)\n", "docs/a.md": PAGE, **files}.items():
+    links = "".join(f"[page]({name})\n" for name in ["docs/a.md", *files] if name.endswith(".md"))
+    for name, text in {"README.md": links, "docs/a.md": PAGE, **files}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
         if text.startswith("#!"):

@@ -2,8 +2,8 @@
 
 A citation is the path of a Markdown file in a comment or a string. It can name sections in two forms:
 
-    docs/routelib.md, "Requests" and "Responses"
-    docs/routelib.md#requests
+    docs/reference/routelib.md, "Requests" and "Responses"
+    docs/reference/routelib.md#requests
 """
 
 import os
@@ -62,8 +62,8 @@ def find_citations(code: str) -> Iterator[Citation]:
 
 
 def find_page(root: Path, file: Path, page: str) -> Path | None:
-    """Looks for `page` in the folder of `file`, then in each parent folder up to `root`, and last in docs/."""
-    folders = [*(root / parent for parent in file.relative_to(root).parents), root / "docs"]
+    """Looks for `page` in the folder of `file`, then in each parent folder up to `root`, docs/ and docs/reference/."""
+    folders = [*(root / parent for parent in file.relative_to(root).parents), root / "docs", root / "docs/reference"]
     return next((folder / page for folder in folders if (folder / page).is_file()), None)
 
 

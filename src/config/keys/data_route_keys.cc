@@ -37,7 +37,7 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
     {{.name = "routing_prefix",
       .type = ValueType::Text,
       .most = static_cast<std::int64_t>(kRoutePrefixBytesMax),
-      .doc = "New [routing prefix](routes.md#routing-prefixes), `\"\"` for none, or `keep`. The "
+      .doc = "New [routing prefix](../routes.md#routing-prefixes), `\"\"` for none, or `keep`. The "
              "other arguments then apply to the rest of the key."},
      {[](RouteDraft& draft, const Value& value, Reader&) {
         draft.spec.knows_routing_prefix = true;
@@ -192,19 +192,20 @@ constexpr std::string_view kMigrateNeeds[] = {"from", "to", "start"};
 
 constexpr RouteKindInfo kDataKinds[] = {
     {"rename", RouteKind::Rename, kRenameKeys, kRenameNeeds,
-     "The route [replaces the key prefix](routes.md#key-prefixes)."},
+     "The route [replaces the key prefix](../routes.md#key-prefixes)."},
     {"prefixes", RouteKind::Prefixes, kPrefixesKeys, kPrefixesNeeds,
      "The route selects by key prefix, as an entry's `map` does.", RouteClients::Memcached},
     {"regions", RouteKind::Regions, kRegionsKeys, kRegionsNeeds,
-     "The route selects by [routing prefix](routes.md#routing-prefixes).", RouteClients::Memcached},
+     "The route selects by [routing prefix](../routes.md#routing-prefixes).",
+     RouteClients::Memcached},
     {"hash", RouteKind::Hash, kHashRouteKeys, kHashRouteNeeds,
      "The route places keys on its children as a pool does on servers.", RouteClients::Memcached},
     {"warmup", RouteKind::WarmUp, kWarmUpKeys, kWarmUpNeeds,
-     "The route [fills a cold cache](routes.md#warming-up-a-new-pool) from a warm one."},
+     "The route [fills a cold cache](../routes.md#warming-up-a-new-pool) from a warm one."},
     {"levels", RouteKind::Levels, kLevelsKeys, kLevelsNeeds,
-     "The route reads through [two cache levels](routes.md#two-cache-levels)."},
+     "The route reads through [two cache levels](../routes.md#two-cache-levels)."},
     {"migrate", RouteKind::Migrate, kMigrateKeys, kMigrateNeeds,
-     "The route [moves traffic](routes.md#migrating-by-time) to another child on a schedule."},
+     "The route [moves traffic](../routes.md#migrating-by-time) to another child on a schedule."},
 };
 
 }  // namespace

@@ -17,12 +17,12 @@ namespace kvferry::config {
 namespace {
 
 constexpr std::string_view kLuaNote =
-    R"(They run a [script](lua.md#with-pools-of-a-yaml-file) that reaches the file's pools through `mcp.named_pool`.
+    R"(They run a [script](../lua.md#with-pools-of-a-yaml-file) that reaches the file's pools through `mcp.named_pool`.
 A reload runs the scripts again, but changing `file` or `arg` needs a restart.)";
 
 constexpr std::string_view kRoutesNote =
     R"(Each entry is a listener that routes requests among pools, which then need no listener of their own. Routes can be
-nested; see [routes.md](routes.md), [examples/routes.yml](../examples/routes.yml) and, for Redis, [these rules](routes.md#routes-for-redis). The embedded store serves both protocols.
+nested; see [routes.md](../routes.md), [examples/routes.yml](../../examples/routes.yml) and, for Redis, [these rules](../routes.md#routes-for-redis). The embedded store serves both protocols.
 
 A multi-key `get` stays batched if one pool has all its keys, and is otherwise sent key by key. Routes buffer whole values, and refuse
 memcached's keyless commands, such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the
@@ -111,7 +111,7 @@ std::vector<KeySection> pool_sections() {
        "An entry of `masters` may have `name` and `weight`.", group_key_infos()},
       {"Server credentials", "in an entry of `server_credentials`",
        "A server uses the first entry that matches it; see "
-       "[security.md](security.md#logging-in-to-the-servers).",
+       "[security.md](../security.md#logging-in-to-the-servers).",
        infos_of(credentials_keys())},
       {"Read priorities", "under a pool's `read`", {}, read_key_infos()},
       {"Commands", "in an entry of `commands`",
@@ -160,7 +160,8 @@ std::vector<KeySection> ring_sections() {
   const auto converges = [](const KeyInfo& info) { return has_key(convergence_keys(), info.name); };
   return {
       {"Ring node", "in a ring node",
-       "A [ring node](ring.md) is a top-level mapping with a setting that only Dynomite has, such "
+       "A [ring node](../ring.md) is a top-level mapping with a setting that only Dynomite has, "
+       "such "
        "as `dyn_listen`.",
        infos_where(node_keys(), [&](const KeyInfo& info) { return !converges(info); }),
        KeyHome::RingNode},
@@ -169,7 +170,7 @@ std::vector<KeySection> ring_sections() {
       {"Bucket types", "in an entry of `bucket_types`", {}, infos_of(bucket_type_keys())},
       {"TLS profiles", "in an entry of `peer_tls_profiles`", {}, infos_of(peer_profile_keys())},
       {"Seed options", "under a ring node's `dyn_seed_options`",
-       "They configure a [seed provider](cluster-reference.md#seed-providers). Changing them, or "
+       "They configure a [seed provider](../reference/ring.md#seed-providers). Changing them, or "
        "their certificates, needs a restart.",
        seed_option_infos()},
   };

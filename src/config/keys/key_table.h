@@ -1,8 +1,8 @@
 // The key tables define the name, type, range, default and description of every key.
 //
 // One row drives reading, writing (`config show` and `config convert`), error texts, "did you mean"
-// and docs/configuration.md, so they cannot disagree. field.h has the bindings of the usual rows.
-// Threads: constant data.
+// and docs/reference/configuration.md, so they cannot disagree. field.h has the bindings of the
+// usual rows. Threads: constant data.
 #pragma once
 
 #include <algorithm>
@@ -94,7 +94,7 @@ struct KeyInfo {
   std::string_view default_text{};             // In our own dialect; empty: none.
   std::string_view nutcracker_default_text{};  // In nutcracker pools, when it differs.
   std::string_view hint{};                     // Shown with errors about the value.
-  std::string_view doc{};                      // Sentences for docs/configuration.md.
+  std::string_view doc{};                      // Sentences for docs/reference/configuration.md.
   Origin origin = Origin::Kvferry;
   std::span<const std::string_view> choices = {};        // Of an Enum.
   std::span<const std::string_view> later_choices = {};  // Recognised, but not available yet.

@@ -45,7 +45,7 @@ constexpr Key<ListenerDraft> kListenerKeys[] = {
     {{.name = "admin",
       .type = ValueType::Bool,
       .default_text = "true for protocol: store, otherwise false",
-      .doc = "Whether all clients may run [administrative commands](security.md#users) such as "
+      .doc = "Whether all clients may run [administrative commands](../security.md#users) such as "
              "`flush_all`."},
      kField<ListenerDraft, &ListenerOptions::is_admin>},
     {{.name = "protocol",

@@ -52,9 +52,10 @@ constexpr Key<Pool> kGuardKeys[] = {
       .least = 4096,
       .most = std::int64_t{1} << 36,
       .default_text = "16mb",
-      .doc = "Maximum size of each log of keys, on disk or in memory. A full log fails further "
-             "diverted writes. Each 4mb lengthen the [settling](routes.md#a-server-returns) by a "
-             "second."},
+      .doc =
+          "Maximum size of each log of keys, on disk or in memory. A full log fails further "
+          "diverted writes. Each 4mb lengthen the [settling](../routes.md#a-server-returns) by a "
+          "second."},
      kDeleteLogField<&backend::DeleteLogOptions::bytes_max>},
     {{.name = "delete_log_overflow",
       .type = ValueType::Enum,
@@ -70,7 +71,7 @@ constexpr Key<Pool> kGuardKeys[] = {
       .type = ValueType::Duration,
       .most = 30 * kDayMillis,
       .default_text = "0s",
-      .doc = "[Age](proxy.md#rebalancing-clients) at which a client is closed between two "
+      .doc = "[Age](../proxy.md#rebalancing-clients) at which a client is closed between two "
              "requests, less up to 20% of jitter; 0s disables it."},
      kPoolField<&PoolConfig::client_max_age>},
     {{.name = "server_auth",

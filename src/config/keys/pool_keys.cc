@@ -59,9 +59,10 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       }}},
     {{.name = "servers",
       .type = ValueType::Servers,
-      .doc = "1 to 4096 servers or cluster seeds, or [DNS entries](proxy.md#dns): `dns+NAME:PORT` "
-             "and `dnssrv+NAME`. An [embedding program](library.md) may add `dispatcher+NAME`. "
-             "Required except with `protocol: store`, `masters` or `groups`.",
+      .doc =
+          "1 to 4096 servers or cluster seeds, or [DNS entries](../proxy.md#dns): `dns+NAME:PORT` "
+          "and `dnssrv+NAME`. An [embedding program](../library.md) may add `dispatcher+NAME`. "
+          "Required except with `protocol: store`, `masters` or `groups`.",
       .origin = Origin::Twemproxy},
      {read_servers, write_servers}},
     {{.name = "client_connections",
@@ -196,7 +197,7 @@ constexpr Key<Pool> kTwemproxyKeys[] = {
       .default_text = "30s",
       .doc = "Time that a failed server receives no requests. It does not apply with the defaults "
              "of `on_down`, `on_return` and `return_hold`, or where a server "
-             "[settles](routes.md#a-server-returns).",
+             "[settles](../routes.md#a-server-returns).",
       .origin = Origin::Twemproxy},
      kOptionField<&backend::PoolOptions::retry_timeout>},
     {{.name = "server_failure_limit",
@@ -299,7 +300,7 @@ constexpr Key<Pool> kOurKeys[] = {
              "`next` moves them to the next server, and `pool` uses `gutter`. `rehash` "
              "redistributes all keys in a twemproxy file, and otherwise means `next`. These "
              "three are for caches: a server that returns "
-             "[serves no replaced value](routes.md#a-server-returns), unless only some proxies "
+             "[serves no replaced value](../routes.md#a-server-returns), unless only some proxies "
              "can reach it, or a proxy without `delete_log` has restarted meanwhile. "
              "`refuse`, for memcached, fails them until its health checks pass, but at least for "
              "`server_retry_timeout`.",
@@ -371,7 +372,7 @@ constexpr Key<Pool> kOurKeys[] = {
       .default_text = "16",
       .nutcracker_default_text = "1",
       .doc = "Number of databases that clients may `SELECT`. A "
-             "[cluster](proxy.md#databases-in-a-cluster) defaults to 1.",
+             "[cluster](../proxy.md#databases-in-a-cluster) defaults to 1.",
       .scope = Scope::RedisServers,
       .lua = InLua::Accepted,
       .lua_most = 65536},

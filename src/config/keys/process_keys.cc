@@ -259,7 +259,7 @@ constexpr Key<Process> kProcessKeys[] = {
     {{.name = "users",
       .type = ValueType::List,
       .hint = "each entry is a text such as \"user app on >secret ~app:* +@all\"",
-      .doc = "[Redis users](security.md#users), as `ACL SETUSER` rules. A password may be "
+      .doc = "[Redis users](../security.md#users), as `ACL SETUSER` rules. A password may be "
              "`>file:/path` or `>env:NAME`."},
      {[](Process& process, const Value& value, Reader& reader) {
         reader.remember_users(*value.key_node);
@@ -350,7 +350,7 @@ constexpr Key<StoreOptions> kStoreKeys[] = {
      kField<StoreOptions, &StoreOptions::script_time_max>},
     {{.name = "snapshot",
       .type = ValueType::Text,
-      .doc = "File for a [warm start](store.md#warm-start), written at a clean shutdown."},
+      .doc = "File for a [warm start](../store.md#warm-start), written at a clean shutdown."},
      kField<StoreOptions, &StoreOptions::snapshot>},
     {{.name = "on_bad_snapshot",
       .type = ValueType::Enum,

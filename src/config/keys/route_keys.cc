@@ -100,7 +100,7 @@ constexpr Key<Entry> kEntryKeys[] = {
       .least = 1,
       .most = 512,
       .doc = "Password for Redis clients. If a pool behind the entry has one, the entry needs this "
-             "or [another login](security.md#several-pools-in-one-process)."},
+             "or [another login](../security.md#several-pools-in-one-process)."},
      kField<Entry, &RouteConfig::redis_auth>},
 };
 
@@ -393,7 +393,7 @@ constexpr RouteKindInfo kKinds[] = {
     {"failover", RouteKind::Failover, kFailoverKeys, kNeedsChildren,
      "The route tries its children in order until one succeeds. Errors caused by the request or by "
      "a limit of kvferry are final, except for the full queue of a server that answers late. A "
-     "write goes on only if it [cannot have run](routes.md#failover)."},
+     "write goes on only if it [cannot have run](../routes.md#failover)."},
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
      "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
@@ -415,7 +415,7 @@ constexpr RouteKindInfo kKinds[] = {
      "The route separates reads from writes."},
     {"random", RouteKind::Random, kChildrenKeys, kNeedsChildren, "The route picks a random child."},
     {"ttl", RouteKind::Ttl, kTtlKeys, kNeedsTtl,
-     "The route [overrides or limits](routes.md#expiry-limits) the TTL of items."},
+     "The route [overrides or limits](../routes.md#expiry-limits) the TTL of items."},
     {"ratelim", RouteKind::RateLimit, kRateLimitKeys, kNeedsLimit,
      "A token bucket limits the rate. Excess requests get an error, but memcached's reads get a "
      "miss."},
@@ -424,7 +424,8 @@ constexpr RouteKindInfo kKinds[] = {
     {"coalesce", RouteKind::Coalesce, kCoalesceKeys, kNeedsChild,
      "The route merges identical concurrent reads into one.", RouteClients::Memcached},
     {"chunks", RouteKind::Chunks, kChunksKeys, kNeedsChild,
-     "The route stores [large values](routes.md#large-values) in chunks.", RouteClients::Memcached},
+     "The route stores [large values](../routes.md#large-values) in chunks.",
+     RouteClients::Memcached},
     {"bridge", RouteKind::Bridge, kBridgeKeys, kNeedsChild,
      "The route [translates](routelib.md#bridges) between the memcached and Redis protocols."},
     {"null", RouteKind::Null, {}, {}, "The route replies as an empty server would."},

@@ -495,7 +495,7 @@ constexpr Key<PoolDraft> kTopologyKeys[] = {
     {{.name = "read",
       .type = ValueType::EnumOrMapping,
       .default_text = "primary",
-      .doc = "[Read policy](proxy.md#reads-from-replicas). `{policy: priority, primary: 60, "
+      .doc = "[Read policy](../proxy.md#reads-from-replicas). `{policy: priority, primary: 60, "
              "replica: 50, zones: {a: 100}}` ranks roles and zones from 0 (never) to 100.",
       .choices = kReadWords,
       .scope = Scope::RedisServers,

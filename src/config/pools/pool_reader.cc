@@ -70,7 +70,8 @@ void set_dialect_defaults(Dialect dialect, backend::PoolOptions& options) {
     options.timeout = base::Millis(1000);
     return;
   }
-  // These are twemproxy's defaults where they differ from ours. docs/configuration.md lists both.
+  // These are twemproxy's defaults where they differ from ours. docs/reference/configuration.md
+  // lists both.
   options.timeout.reset();
   options.tcpkeepalive = false;
   options.failure_limit = 2;

@@ -16,7 +16,7 @@ constexpr Key<NodeDraft> kDurableNodeKeys[] = {
     {{.name = "durable",
       .type = ValueType::Text,
       .most = kNodePathBytesMax,
-      .doc = "Directory of a [durable store](store.md#replicate-a-durable-store) in the node, "
+      .doc = "Directory of a [durable store](../store.md#replicate-a-durable-store) in the node, "
              "instead of `servers`."},
      kField<NodeDraft, &RingNodeFile::durable, &DurableOptions::path>},
     {{.name = "noxu_path",

@@ -162,7 +162,7 @@ constexpr Key<NodeDraft> kNodeKeys[] = {
                      const Writer&) { return write_node_address(file.node.cluster_advertised); }}},
     {{.name = "cluster_listen",
       .type = ValueType::Endpoint,
-      .doc = "Address for [Redis Cluster clients](cluster-reference.md#the-cluster-port). It needs "
+      .doc = "Address for [Redis Cluster clients](../reference/ring.md#the-cluster-port). It needs "
              "`hash: cluster_slot`."},
      kAddressField<&NodeConfig::cluster_listen>},
     {{.name = "dyn_listen",

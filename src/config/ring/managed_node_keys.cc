@@ -37,7 +37,7 @@ constexpr Key<NodeDraft> kManagedNodeKeys[] = {
       .type = ValueType::Text,
       .most = PATH_MAX,
       .doc = "Directory of a Valkey or Redis server that [the node runs "
-             "itself](cluster-reference.md#the-managed-store), instead of `servers`."},
+             "itself](../reference/ring.md#the-managed-store), instead of `servers`."},
      kManagedField<&ManagedOptions::directory>},
     {{.name = "managed_program",
       .type = ValueType::Text,

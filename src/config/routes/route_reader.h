@@ -3,7 +3,7 @@
 //
 // A route is the name of a pool, or a mapping with one key, its kind, whose value holds its
 // arguments. Each kind has a table of keys, which drives reading, error texts and
-// docs/configuration.md.
+// docs/reference/configuration.md.
 // Threads: one reader, one thread.
 // Lifetime: A draft owns nothing that it points to, and must not outlive the file's YAML tree.
 #pragma once

@@ -1,6 +1,6 @@
 // Parses and formats the listener and server addresses of configuration files.
 //
-// Errors:  an AddressError has a message and a code of docs/configuration.md.
+// Errors:  an AddressError has a message and a code of docs/reference/configuration.md.
 // Threads: pure functions.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Converts the text of scalars into values, and back. YAML's own typing is never used
-// (docs/configuration.md, "Values").
+// (docs/reference/configuration.md, "Values").
 //
 // Threads: pure functions.
 #pragma once

@@ -1,6 +1,6 @@
 // Parses a YAML document into a tree of nodes with source positions.
 //
-// Source:    a subset of YAML 1.2 as libyaml reads it; see docs/configuration.md.
+// Source:    a subset of YAML 1.2 as libyaml reads it; see docs/reference/configuration.md.
 // Units:     lines and columns count from 1, and columns count characters.
 // Lifetime:  nodes live as long as their Tree. An alias shares the node of its anchor.
 // Errors:    parsing stops at the first syntax error.

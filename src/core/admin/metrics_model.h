@@ -1,8 +1,8 @@
 // MetricsModel: the values of all metrics at one moment, and the tables that declare them.
 //
 // A module declares its metrics in a constant MetricTable. Each row says how to read one value, and
-// what /stats.json, Prometheus and docs/metrics.md call it. For each scrape the module adds one
-// record to the model per listener, backend or other object. The model copies the values.
+// what /stats.json, Prometheus and docs/reference/metrics.md call it. For each scrape the module
+// adds one record to the model per listener, backend or other object. The model copies the values.
 //
 // Lifetime: A table must have static storage, because records point to its rows.
 //           Pointers and references to records are valid until the next add() or describe().
@@ -81,7 +81,7 @@ MetricValue field(const Source& source) {
 MetricValue info_value(std::initializer_list<std::string_view> labels);
 
 struct MetricGroup {
-  std::string_view section;   // The heading in docs/metrics.md.
+  std::string_view section;   // The heading in docs/reference/metrics.md.
   std::string_view key{};     // Identifies the records, and their place in /stats.json if any.
   std::string_view labels{};  // The labels that identify a record, such as "pool, backend".
 };

@@ -15,7 +15,8 @@
 
 namespace kvferry::call {
 
-/// Selects the replies that are written to the request log (docs/routelib.md, "Backends").
+/// Selects the replies that are written to the request log (docs/reference/routelib.md,
+/// "Backends").
 struct ReplyLogging {
   bool is_on = false;
   bool logs_errors = false;

@@ -84,7 +84,8 @@ int option_of(int fd, int level, int name) noexcept {
   return getsockopt(fd, level, name, &value, &size) == 0 ? value : -1;
 }
 
-/// Whether a listener on 0.0.0.0 accepts IPv6 too. See configuration.md, "IPv4 and IPv6".
+/// Whether a listener on 0.0.0.0 accepts IPv6 too. See docs/reference/configuration.md, "IPv4 and
+/// IPv6".
 bool wants_dual_stack() noexcept {
   // NOLINTNEXTLINE(concurrency-mt-unsafe): The process never changes its environment.
   const char* const value = std::getenv("KVFERRY_DUAL_STACK");

@@ -1,7 +1,7 @@
 // The reply that an empty memcached server would give to each command, with storage commands
 // refused.
 //
-// Source: memcached protocol.txt; docs/routelib.md, "Routes" (route_null).
+// Source: memcached protocol.txt; docs/reference/routelib.md, "Routes" (route_null).
 #pragma once
 
 #include <string_view>

@@ -1,7 +1,7 @@
 // RedisType: the type of a Redis reply, in RESP2 or RESP3.
 //
 // Source:    the RESP2 and RESP3 specifications. The numbers are part of the Lua API
-//            (docs/routelib.md, "Responses").
+//            (docs/reference/routelib.md, "Responses").
 // Threads:   pure functions.
 #pragma once
 

@@ -4,7 +4,7 @@
 // (keep). An edit encodes it again. The words of a transaction are just EXEC, and only its keys
 // can be renamed.
 //
-// Source:   docs/routelib.md, "Requests".
+// Source:   docs/reference/routelib.md, "Requests".
 // Units:    Words and keys are numbered from 0. Word 0 is the command's name.
 // Lifetime: The views that it returns are valid until the next edit, keep() or reset().
 // Threads:  One worker.

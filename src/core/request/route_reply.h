@@ -1,6 +1,6 @@
 // RouteReply: one reply that a route has received, and can inspect, edit slightly and forward.
 //
-// Source:   docs/routelib.md, "Responses"; memcached protocol.txt.
+// Source:   docs/reference/routelib.md, "Responses"; memcached protocol.txt.
 // Lifetime: The views that it returns are valid until keep(), an edit or reset().
 // Threads:  One worker.
 #pragma once
@@ -33,7 +33,7 @@ enum class ResultClass : std::uint8_t {
   Any = 32,  // An error, a failure, a script's text.
 };
 
-/// Answer codes of the Lua API (docs/routelib.md, "Responses").
+/// Answer codes of the Lua API (docs/reference/routelib.md, "Responses").
 enum class AnswerCode : std::uint8_t {
   Unknown = 1,
   Stored = 8,

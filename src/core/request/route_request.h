@@ -7,7 +7,7 @@
 // A Redis request is held as a RouteCommand (redis()). The functions for lines, values, flags and
 // tokens apply only to memcached requests, and find nothing in it.
 //
-// Source:   docs/routelib.md, "Requests"; memcached protocol.txt.
+// Source:   docs/reference/routelib.md, "Requests"; memcached protocol.txt.
 // Units:    Tokens are numbered from 1, which is the command. The key is token 2, or 3 for gat(s).
 // Lifetime: The views that it returns are valid until the next edit, keep() or reset().
 // Errors:   An edit that returns an EditError changes nothing.

@@ -1,7 +1,7 @@
 // The `new` functions of mcp.dist_jump_hash and mcp.dist_ring_hash. mcp.pool recognises both
 // without calling them, so they run only when a script's own `dist` wraps one.
 //
-// Source:   docs/routelib.md, "Pools of backends".
+// Source:   docs/reference/routelib.md, "Pools of backends".
 // Lifetime: Each returns a userdata, and a pointer to the placement::ModuleDistribution in it.
 // Threads:  the thread of the Lua state. Any thread may use the distribution, which is immutable.
 #pragma once

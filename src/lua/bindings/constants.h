@@ -1,6 +1,6 @@
 // The numbers of the Lua API. Scripts compare and print them, so they are part of its contract.
 //
-// Source:    docs/routelib.md, "The API of scripts".
+// Source:    docs/reference/routelib.md, "The API of scripts".
 // Threads:   define_constants() belongs to the thread of its Lua state. The others are pure.
 #pragma once
 

@@ -1,7 +1,7 @@
 // An inspector step reads one property of a request or reply. It is prepared once, and runs for
 // each request.
 //
-// Source:    docs/routelib.md, "Inspectors".
+// Source:    docs/reference/routelib.md, "Inspectors".
 // Lifetime:  the texts in results point into the inspected request or reply.
 // Threads:   pure functions.
 #pragma once

@@ -4,7 +4,7 @@
 // The line consists of the steps' words in order, separated by single spaces. A value follows the
 // line, and its length appears at the position of the step that copies it.
 //
-// Source:    docs/routelib.md, "Mutators".
+// Source:    docs/reference/routelib.md, "Mutators".
 // Lifetime:  the arguments' data must live only during write().
 // Errors:    nothing is written unless the result is MutateResult::Written.
 // Threads:   one worker.

@@ -3,7 +3,7 @@
 // A `reply` argument must be one complete RESP reply. An `index` is a position on the Lua stack,
 // and the functions that return int return the number of values that they have pushed.
 //
-// Source:    docs/routelib.md, "Requests" and "Responses".
+// Source:    docs/reference/routelib.md, "Requests" and "Responses".
 // Threads:   one worker.
 #pragma once
 

@@ -2,9 +2,9 @@
 // config/keys.
 //
 // A backend's timeouts and login apply to its whole pool, so all backends of a pool must agree.
-// Source:    docs/lua.md, "Use Redis"; docs/routelib.md, "Backends" and "Pools of backends".
-// Errors:    each function raises a Lua error for invalid options.
-// Threads:   the control thread, which runs the configuration's Lua state.
+// Source:    docs/lua.md, "Use Redis"; docs/reference/routelib.md, "Backends" and "Pools of
+// backends". Errors:    each function raises a Lua error for invalid options. Threads:   the
+// control thread, which runs the configuration's Lua state.
 #pragma once
 
 #include <cstdint>

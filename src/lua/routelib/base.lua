@@ -1,4 +1,4 @@
--- The route library of kvferry: pools and routes by declaration. See docs/routelib.md.
+-- The route library of kvferry: pools and routes by declaration. See docs/reference/routelib.md.
 --
 -- This text runs at each load, first where the configuration is made and then in each worker. There
 -- the library is given `native`, which makes routes that need no Lua for requests. The first run is

@@ -9,7 +9,7 @@
 // A large reply is passed on while it arrives, and an error then follows the values before it. A
 // route cannot be paused, so a part fails if too much is waiting for a slow client or server.
 //
-// Source:    docs/commands.md, "Multi-key gets".
+// Source:    docs/reference/commands.md, "Multi-key gets".
 // Lifetime:  It owns itself until the last part is answered.
 // Threads:   One worker.
 #pragma once

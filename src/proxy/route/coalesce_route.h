@@ -8,7 +8,7 @@
 // If the leader fails, all joined reads fail. A reply with flag W, which asks its client to recache
 // the item, goes to the leader alone, and the joined reads are then sent separately.
 //
-// Source:    docs/routelib.md, "Identical reads".
+// Source:    docs/reference/routelib.md, "Identical reads".
 // Threads:   It is used on one worker. Reads of different workers are never merged.
 #pragma once
 

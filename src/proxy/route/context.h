@@ -12,7 +12,7 @@
 // The wait reports such replies afterwards, in their order of arrival, until it is satisfied.
 // The host therefore cannot change a request that is being sent, and sees one reply at a time.
 //
-// Source:    docs/routelib.md, "Waiting".
+// Source:    docs/reference/routelib.md, "Waiting".
 // Lifetime:  The children and the host must outlive it. Replies are valid until reset().
 // Threads:   It is used on one worker.
 #pragma once

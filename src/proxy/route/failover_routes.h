@@ -2,7 +2,7 @@
 // only if may_repeat_write() allows it, and if the failed children have room to remember its keys
 // (failover_writes.h).
 //
-// Source:    docs/routelib.md, "Routes" (route_failover and route_zfailover).
+// Source:    docs/reference/routelib.md, "Routes" (route_failover and route_zfailover).
 // Threads:   They are used on one worker.
 #pragma once
 

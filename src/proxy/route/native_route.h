@@ -9,7 +9,7 @@
 // Redis commands and transactions arrive at serve(), unless the route's row in route_table.h
 // refuses them. Their replies are never hidden.
 //
-// Source:    docs/routelib.md.
+// Source:    docs/reference/routelib.md.
 // Lifetime:  The children and the host must outlive it. It may be destroyed only when every
 //            RouteHost::hold() has had its let_go().
 // Threads:   It is used on one worker.

@@ -8,7 +8,7 @@
 // The cache answers get, gets (if the entry has the backend's CAS value), and mg with only the
 // flags v, f, s, c, k, O and q. An mg with other flags goes to the backend.
 //
-// Source:    docs/routelib.md, "Near caches".
+// Source:    docs/reference/routelib.md, "Near caches".
 // Threads:   It is used on one worker.
 #pragma once
 

@@ -1,7 +1,7 @@
 // These routes decide at once and keep no state for a request: they forward the call itself or
 // answer it.
 //
-// Source:    docs/routelib.md.
+// Source:    docs/reference/routelib.md.
 // Threads:   They are used on one worker.
 #pragma once
 

@@ -1,7 +1,7 @@
 // RouteSpec describes a tree of native routes as a plain value, as it is read from a configuration.
 //
-// Source:  docs/configuration.md, "Routes". The kinds are those of docs/routelib.md.
-// Threads: These are plain values.
+// Source:  docs/reference/configuration.md, "Routes". The kinds are those of
+// docs/reference/routelib.md. Threads: These are plain values.
 #pragma once
 
 #include <cstdint>

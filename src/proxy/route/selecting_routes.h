@@ -1,6 +1,6 @@
 // These routes select one child by the key or the command of a request.
 //
-// Source:    docs/configuration.md, "Routes".
+// Source:    docs/reference/configuration.md, "Routes".
 // Threads:   They are used on one worker.
 #pragma once
 

@@ -27,7 +27,7 @@ namespace kvferry::ring {
 /// The other nodes of the ring. No value means that this node is not a member, and must not serve.
 using Peers = std::optional<std::vector<Seed>>;
 
-/// A seed provider's metrics, which docs/cluster-reference.md lists.
+/// A seed provider's metrics, which docs/reference/ring.md lists.
 struct ProviderStats {
   std::uint64_t answers = 0;
   std::uint64_t failures = 0;

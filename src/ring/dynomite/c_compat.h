@@ -2,7 +2,7 @@
 // A C node closes the peer connection on such a request, which fails the requests of all clients
 // that share the connection. The returned texts have static storage.
 //
-// Source: The rules were observed on running C nodes; see docs/cluster-reference.md, "Beside
+// Source: The rules were observed on running C nodes; see docs/reference/ring.md, "Beside
 // Dynomite nodes". Threads: The functions are pure, so any thread may call them.
 #pragma once
 

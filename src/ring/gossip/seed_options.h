@@ -1,5 +1,5 @@
 // SeedOptions holds a node's `dyn_seed_options`, with all defaults filled in. They say where the
-// seed provider is and how to query it. docs/configuration.md explains the keys.
+// seed provider is and how to query it. docs/reference/configuration.md explains the keys.
 //
 // Threads: These are plain values without locks.
 #pragma once

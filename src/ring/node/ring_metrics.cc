@@ -425,7 +425,7 @@ constexpr auto kConvergenceCounters = metric_table<Counters>(
          "Times that this node has undone entries by fetching only their keys"},
         {copy_causes, "copy_causes", "kvferry_ring_copy_causes_total",
          "Times that a replica of this node has turned to copying, by "
-         "[cause](ring-runbook.md#a-replica-is-copying)",
+         "[cause](../ring-runbook.md#a-replica-is-copying)",
          "cause"},
         {field<&Counters::log_gaps>, "log_gaps", "kvferry_ring_log_gaps_total",
          "Times that a follower had to be sent entries again"},

@@ -4,7 +4,7 @@
 // a connection to encryption permanently. Gossip therefore needs its own connection, which does not
 // use the ring's encryption key.
 //
-// Source: core/protocol/dnode defines the frames; see also docs/cluster-reference.md.
+// Source: core/protocol/dnode defines the frames; see also docs/reference/ring.md.
 // Threads: Only one worker thread uses a link.
 #pragma once
 

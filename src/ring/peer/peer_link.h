@@ -16,7 +16,7 @@
 // `memory_limit`, or once the node uses three quarters of that limit. One slow peer thus cannot use
 // up the memory that the node needs for its clients.
 //
-// Source: core/protocol/dnode defines the frames; see also docs/cluster-reference.md.
+// Source: core/protocol/dnode defines the frames; see also docs/reference/ring.md.
 // Lifetime: A call must stay alive until it is answered. The PeerLinkHost must outlive the link,
 // and must not destroy it inside a callback.
 // Threads: Only one worker thread uses a link.

@@ -18,7 +18,7 @@
 // A malformed request gets an error and ends the connection. If the peer encrypts its requests, the
 // replies are encrypted too.
 //
-// Source: core/protocol/dnode defines the frames; see also docs/cluster-reference.md.
+// Source: core/protocol/dnode defines the frames; see also docs/reference/ring.md.
 // Lifetime: The session owns its calls, and lives until the last call is answered, even if the peer
 // has disconnected.
 // Threads: Only one worker thread uses a session.

@@ -20,7 +20,7 @@ int run_config_show(const std::vector<std::string>& paths, std::FILE* out, std::
 int run_config_convert(const std::vector<std::string>& paths, std::FILE* out, std::FILE* err);
 
 /// Takes the arguments after `config`. Returns the exit status, which is 2 for a usage error.
-/// `keys` prints docs/configuration.md.
+/// `keys` prints docs/reference/configuration.md.
 int run_config(const std::vector<std::string>& arguments);
 
 }  // namespace kvferry::cli

@@ -1,5 +1,5 @@
 // McrouterStats answers `stats all` and `stats servers` under mcrouter's names, for its exporters.
-// docs/commands.md says where a figure means something else than in mcrouter.
+// docs/reference/commands.md says where a figure means something else than in mcrouter.
 //
 // Source:  mcrouter at commit 9d7f4342.
 // Threads: Any thread may call it. A lock guards its own members, never the counters.

@@ -12,7 +12,7 @@
 // from the caller (flash_value_scope.h). If it cannot, it changes nothing and sets `is_on_flash` in
 // its result.
 //
-// Source:    Operations follow memcached; docs/commands.md lists the differences.
+// Source:    Operations follow memcached; docs/reference/commands.md lists the differences.
 // Threads:   any. One thread must call maintain() about every 100 ms.
 #pragma once
 

@@ -2,7 +2,7 @@
 //
 // It answers within send(), unless a value is still arriving or the sink pauses the reply.
 //
-// Source:  memcached protocol.txt; docs/commands.md.
+// Source:  memcached protocol.txt; docs/reference/commands.md.
 // Errors:  The texts are those of a memcached server, not of its proxy.
 // Threads: One worker, which has its own counters. The store itself is shared by all workers.
 #pragma once

@@ -1,4 +1,4 @@
-# The deterministic simulation of `convergence: on`; see docs/testing.md.
+# The deterministic simulation of `convergence: on`; see docs/internals/testing.md.
 add_executable(convergence_sim_test
   clients.cc
   clients_compound.cc

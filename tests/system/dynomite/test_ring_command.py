@@ -1,4 +1,4 @@
-"""`kvferry ring`, and `kvferry explain` for nodes of a ring: what docs/cluster-reference.md shows, and what is said of files that disagree."""
+"""`kvferry ring`, and `kvferry explain` for nodes of a ring: what docs/reference/ring.md shows, and what is said of files that disagree."""
 
 import subprocess
 from pathlib import Path
@@ -17,8 +17,8 @@ def run(*words, keys=None):
 
 
 def documented_commands():
-    """The commands of docs/cluster-reference.md and what it shows of their output."""
-    for block in (ROOT / "docs" / "cluster-reference.md").read_text().split("```")[1::2]:
+    """The commands of docs/reference/ring.md and what it shows of their output."""
+    for block in (ROOT / "docs/reference/ring.md").read_text().split("```")[1::2]:
         command, _, output = block.strip().partition("\n")
         if not block.startswith("\n"):  # It names its language: a file, and no command.
             continue

@@ -148,7 +148,7 @@ def test_most_blocks_are_asked_something():
 
 
 def table_of_names():
-    return DOCUMENT.with_name("routelib.md").read_text().split("\n### All names\n")[1].split("\n#")[0]
+    return (DOCUMENT.parent / "reference/routelib.md").read_text().split("\n### All names\n")[1].split("\n#")[0]
 
 
 def test_every_function_has_an_example():
@@ -156,7 +156,7 @@ def test_every_function_has_an_example():
     # named_pool and ring need a YAML file beside the script: test_redis_lua_yaml.py, test_ring_lua.py.
     names = ["mcp." + name for name in re.findall(r"`([a-z_0-9]+)`", table_of_names()) if name not in ("mcp", "nil", "named_pool", "ring")]
     assert len(names) > 45
-    methods = re.findall(r"`(?:req|res|rctx|fgen):([a-z_]+)", DOCUMENT.with_name("routelib.md").read_text())
+    methods = re.findall(r"`(?:req|res|rctx|fgen):([a-z_]+)", (DOCUMENT.parent / "reference/routelib.md").read_text())
     assert len(set(methods)) > 35
     missing = [name for name in names if not re.search(re.escape(name) + r"\b", text)]
     missing += [name for name in sorted(set(methods)) if ":" + name not in text]

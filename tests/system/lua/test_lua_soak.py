@@ -1,6 +1,6 @@
 """A day of trouble in little time: scripts reload, backends flap, functions raise, clients leave; afterwards nothing is left over.
 
-KVFERRY_SOAK_SECONDS says how long it lasts (docs/testing.md); the default is short enough for every run of the tests.
+KVFERRY_SOAK_SECONDS says how long it lasts (docs/internals/testing.md); the default is short enough for every run of the tests.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""The Lua blocks of docs/routelib.md and examples/api/routelib.lua, each a whole file for the route library, and what their comments say.
+"""The Lua blocks of docs/reference/routelib.md and examples/api/routelib.lua, each a whole file for the route library, and what their comments say.
 
 The comments are those of test_lua_docs.py. A block may hold two files, each begun by `-- file: NAME`; the last is the user's.
 """
@@ -12,7 +12,7 @@ from support import lua_docs
 from support.memcached import Memcached
 from support.redis import request
 
-DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "routelib.md"
+DOCUMENT = Path(__file__).resolve().parents[3] / "docs/reference/routelib.md"
 FILE = re.compile(r"^-- file: .*\n", re.MULTILINE)
 
 

@@ -1,4 +1,4 @@
-"""kvferry and a real nutcracker agree on which files are valid, except where docs/configuration.md says otherwise."""
+"""kvferry and a real nutcracker agree on which files are valid, except where docs/reference/configuration.md says otherwise."""
 
 import shutil
 import subprocess

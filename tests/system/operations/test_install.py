@@ -93,7 +93,7 @@ def test_installed_examples_work_from_their_own_folder(prefix):
 
 def test_the_installed_manual_links_only_to_installed_files(prefix):
     documents = prefix / "share/doc/kvferry"
-    for page in [documents / "README.md", *documents.glob("docs/*.md")]:
+    for page in [documents / "README.md", *documents.glob("docs/**/*.md")]:
         for target in re.findall(r"\]\(([\w./-]+)[#)]", page.read_text()):
             assert (page.parent / target).exists(), "%s links to %s" % (page.name, target)
 

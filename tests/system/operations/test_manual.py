@@ -14,7 +14,7 @@ from support.process import Process
 
 ROOT = Path(__file__).resolve().parents[3]
 STORE = ROOT / "docs/store.md"
-COMMANDS = ROOT / "docs/commands.md"
+COMMANDS = ROOT / "docs/reference/commands.md"
 sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402

@@ -128,7 +128,7 @@ def test_each_metric_and_label_of_the_rules_exists(prometheus):
         text = " ".join(rule["annotations"].values())
         assert set(re.findall(r"\$labels\.(\w+)", text)) <= labels, rule["name"]
         for name in SELECTOR.findall(text):
-            assert "`%s`" % name in (ROOT / "docs/metrics.md").read_text()
+            assert "`%s`" % name in (ROOT / "docs/reference/metrics.md").read_text()
 
 
 def test_each_query_of_the_grafana_dashboard_has_results_with_the_labels_of_its_legend(prometheus):

@@ -1,4 +1,4 @@
-"""What docs/commands.md says is refused is answered so, and does no harm."""
+"""What docs/reference/commands.md says is refused is answered so, and does no harm."""
 
 import pytest
 

@@ -143,7 +143,7 @@ def test_a_backup_under_writes_is_consistent(kvferry, tmp_path):
         a, b = restored.value("MGET", "a", "b")
     assert a == b and acknowledged <= int(a) < traffic.rounds[0]
     names = set(re.findall(r'^(kvferry_durable_\w+)\{pool="data"[,}]', admin.request("metrics")[2], re.M))
-    assert names == set(re.findall(r"`(kvferry_durable_\w+)`", (ROOT / "docs/metrics.md").read_text()))
+    assert names == set(re.findall(r"`(kvferry_durable_\w+)`", (ROOT / "docs/reference/metrics.md").read_text()))
 
 
 def test_data_larger_than_memory_reads_back_and_a_flush_frees_its_space(kvferry, tmp_path):

@@ -1,6 +1,6 @@
 """The embedded store and memcached 1.6.18, side by side: the same random commands to both, every byte of the answers compared.
 
-KVFERRY_DIFFERENTIAL_COMMANDS says how many (docs/testing.md); what they answer differently on purpose is a table of its own.
+KVFERRY_DIFFERENTIAL_COMMANDS says how many (docs/internals/testing.md); what they answer differently on purpose is a table of its own.
 """
 
 import os

@@ -171,11 +171,11 @@ TEST(Show, KeepsPasswordsOnRequest) {
 }
 
 TEST(Document, FileEqualsTheTables) {
-  const std::string path = test::tests_folder() + "/../docs/configuration.md";
+  const std::string path = test::tests_folder() + "/../docs/reference/configuration.md";
   const base::Result<std::string> text = base::read_text_file(path, std::size_t{1} << 20);
   ASSERT_TRUE(text) << text.error().text();
   EXPECT_EQ(*text, configuration_document())
-      << "write the output of `kvferry config keys` to docs/configuration.md";
+      << "write the output of `kvferry config keys` to docs/reference/configuration.md";
 }
 
 TEST(Document, DescribesEveryKeyOfAPoolAndOfARingNode) {

@@ -9,7 +9,7 @@
 // and VERSION. A reply has at most one value, unless it is wide, which means that it answers a get
 // of several keys.
 //
-// Source:    docs/routelib.md, "Responses".
+// Source:    docs/reference/routelib.md, "Responses".
 // Errors:    After an AnyReplyError the caller must close the backend connection, whose framing is
 //            lost. Earlier chunks of the reply may already have been forwarded.
 // Threads:   Each backend connection needs its own parser.

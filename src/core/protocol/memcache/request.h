@@ -1,6 +1,6 @@
 // Request is a parsed request of memcached's text or meta protocol.
 //
-// Source:    memcached protocol.txt. docs/commands.md has the error texts and limits.
+// Source:    memcached protocol.txt. docs/reference/commands.md has the error texts and limits.
 // Units:     Lengths are in bytes. A line's length includes its "\r\n" or bare "\n".
 // Lifetime:  Views point into the caller's bytes, and are valid until those are consumed or moved.
 // Errors:    error_line() gives the reply for a RequestError. Most errors keep the framing intact.

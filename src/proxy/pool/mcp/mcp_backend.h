@@ -10,7 +10,7 @@
 // A client that still waits for a reply on one connection sends its next calls there too, whatever
 // the batch uses. The server therefore runs the requests of each client in order.
 //
-// Source: docs/routelib.md, "Backends".
+// Source: docs/reference/routelib.md, "Backends".
 // Lifetime: the pools that name the backend share it; see McpBackends.
 // Threads: one worker.
 #pragma once

@@ -6,7 +6,7 @@
 // If a key's backend fails, the reply has an error line for that key, as if it were requested
 // alone.
 //
-// Source: docs/routelib.md, "Gets of several keys".
+// Source: docs/reference/routelib.md, "Gets of several keys".
 // Lifetime: the object must outlive the calls that it accepts.
 // Threads: one worker.
 #pragma once

@@ -3,7 +3,7 @@
 // It counts consecutive failures until a connection is validated. It also counts connections that
 // end soon after they were made as flapping, until one lasts.
 //
-// Source: docs/routelib.md, "Backends".
+// Source: docs/reference/routelib.md, "Backends".
 // Threads: one at a time. The class does no I/O, and the caller supplies the time.
 #pragma once
 

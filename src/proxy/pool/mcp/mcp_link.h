@@ -16,7 +16,7 @@
 // fails its calls, so a late reply never reaches another request. Bytes that were read before a
 // call was queued do not answer it.
 //
-// Source: docs/routelib.md, "Backends".
+// Source: docs/reference/routelib.md, "Backends".
 // Lifetime: the host owns the link, and must not destroy it inside a callback. A call must stay
 // alive until its last reply part.
 // Threads: one worker.

@@ -1,6 +1,6 @@
 // These structs hold the options of mcp.backend and mcp.pool, as in memcached's built-in proxy.
 //
-// Source: docs/routelib.md, "Backends" and "Pools of backends".
+// Source: docs/reference/routelib.md, "Backends" and "Pools of backends".
 // Threads: the control thread builds them. Once published, they are immutable and shared.
 #pragma once
 

@@ -3,7 +3,7 @@
 // It forwards every request unchanged, and does not skip a backend that is marked bad. It does not
 // split multi-key requests; McpGets and fanout::SplitGet do that.
 //
-// Source: docs/routelib.md, "Pools of backends".
+// Source: docs/reference/routelib.md, "Pools of backends".
 // Threads: one worker. Any thread may call place_mcp_pool().
 #pragma once
 

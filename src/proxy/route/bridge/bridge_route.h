@@ -5,7 +5,7 @@
 //
 // A request that is already in the child's protocol is forwarded unchanged.
 //
-// Source:    docs/routelib.md, "Bridges".
+// Source:    docs/reference/routelib.md, "Bridges".
 // Threads:   It is used on one worker.
 #pragma once
 

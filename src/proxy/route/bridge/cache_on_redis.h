@@ -9,8 +9,8 @@
 // In the mode "drop", client flags are not stored and nonzero ones are refused. The mode "prefix"
 // stores them in front of the value, after a two-byte marker that cannot occur in UTF-8.
 //
-// Source:    docs/routelib.md, "Bridges". memcached protocol.txt; redis.io for the commands.
-// Threads:   There is no shared state.
+// Source:    docs/reference/routelib.md, "Bridges". memcached protocol.txt; redis.io for the
+// commands. Threads:   There is no shared state.
 #pragma once
 
 #include <cstdint>

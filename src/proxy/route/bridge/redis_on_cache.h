@@ -5,8 +5,8 @@
 //
 // Each command must have one key, so the caller splits multi-key commands first.
 //
-// Source:    docs/routelib.md, "Bridges". memcached protocol.txt; redis.io for the commands.
-// Threads:   These are pure functions.
+// Source:    docs/reference/routelib.md, "Bridges". memcached protocol.txt; redis.io for the
+// commands. Threads:   These are pure functions.
 #pragma once
 
 #include <string>

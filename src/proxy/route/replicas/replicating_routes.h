@@ -1,7 +1,7 @@
 // These routes send a request to all of their children. The comments describe the requests that the
 // first child does not lead (replicating_route.h).
 //
-// Source:    docs/routelib.md.
+// Source:    docs/reference/routelib.md.
 // Threads:   They are used on one worker.
 #pragma once
 

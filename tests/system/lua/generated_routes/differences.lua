@@ -1,4 +1,4 @@
--- Recognises the situations that docs/routelib.md lists under "Differences from memcached's proxy". Only the runs that are compared
+-- Recognises the situations that docs/reference/routelib.md lists under "Differences from memcached's proxy". Only the runs that are compared
 -- with memcached avoid them: the script skips such a wait, and the driver drops any other such client request from the plan.
 
 local SKIPS_WAITS = os.getenv("ROUTES_AVOID_DIFFERENCES") == "1"

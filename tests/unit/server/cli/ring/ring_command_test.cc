@@ -1,5 +1,5 @@
 // What `kvferry ring` and `kvferry explain` print about the nodes of examples/ring, as
-// docs/cluster-reference.md shows it.
+// docs/reference/ring.md shows it.
 #include "server/cli/ring/ring_command.h"
 
 #include <cstdio>
@@ -58,7 +58,7 @@ class RingCommandTest : public ::testing::Test {
 };
 
 std::string document() {
-  return base::read_text_file(kRoot + "docs/cluster-reference.md", std::size_t{1} << 20).value();
+  return base::read_text_file(kRoot + "docs/reference/ring.md", std::size_t{1} << 20).value();
 }
 
 TEST_F(RingCommandTest, DrawsTheRingAsDocumented) {

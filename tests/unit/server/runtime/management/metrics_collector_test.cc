@@ -55,13 +55,14 @@ std::map<std::string, std::string> reference_rows() {
 }
 
 TEST(MetricsReference, FileEqualsTheTables) {
-  const std::string path = test::tests_folder() + "/../docs/metrics.md";
+  const std::string path = test::tests_folder() + "/../docs/reference/metrics.md";
   std::stringstream file;
   file << std::ifstream(path).rdbuf();
   std::string expected = file.str();
   for (const auto& [section, rows] : reference_rows()) {
     const std::size_t head = expected.find(kTableHead, expected.find("\n## " + section + "\n"));
-    ASSERT_NE(head, std::string::npos) << "docs/metrics.md has no table under " << section;
+    ASSERT_NE(head, std::string::npos)
+        << "docs/reference/metrics.md has no table under " << section;
     const std::size_t begin = head + kTableHead.size();
     std::size_t end = begin;
     while (expected[end] == '|') {
