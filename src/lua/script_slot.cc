@@ -152,8 +152,8 @@ lua_State* ScriptSlot::make_thread(lua_State* lua) {
   return thread;
 }
 
-/// Puts the function above the context at the bottom of the coroutine's stack, where both stay for
-/// all requests.
+/// Leaves only the rctx at index 1 of the coroutine's stack, and the route function at index 2.
+/// Both stay there for all requests.
 void ScriptSlot::prepare_thread() {
   lua_settop(thread_, kContextPlace);
   lua_getiuservalue(thread_, kContextPlace, kFunctionValue);

@@ -62,7 +62,8 @@ std::vector<SecretUse> secrets_of(const Model& model);
 /// Returns the secret that `text` names: "file:PATH", "env:NAME", or else the secret itself.
 Secret parse_secret(std::string_view text);
 
-/// Returns true if `secret` is in a file that users other than its owner may read or write.
+/// Returns true if `secret` is in a file that users other than its owner may read or write. A file
+/// of root may be readable by the process's own group.
 bool is_exposed(const Secret& secret);
 
 }  // namespace kvferry::config

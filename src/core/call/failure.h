@@ -1,5 +1,4 @@
 // Failure: why a call got no reply from its backend, as a value that code can act on.
-// A call is one request in flight.
 //
 // The error text that travels with a failure is for the client alone. Retries, quorums and
 // statistics read this type, so rewording an error changes no decision.

@@ -1,6 +1,6 @@
 // RedisLogins: passthrough authentication. The backends check a Redis client's password, and each
 // user has separate connections to them.
-// A call is one request in flight, and must live until the last part of its reply.
+// A call must live until the last part of its reply.
 //
 //   authenticate() --the backend's reply--> open() --> RedisLogin::target() takes the requests
 //

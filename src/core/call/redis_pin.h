@@ -1,7 +1,6 @@
 // RedisPin: the state that a target keeps for one Redis client beyond a single request: its watched
 // keys, a transaction that the backend itself queues, or a blocking command.
-// A target is anything that accepts requests, such as a pool. A call is one request in flight, and
-// must live until the last part of its reply.
+// A call must live until the last part of its reply.
 //
 //   Target::pin() -> send() ... -> execute() -> ~RedisPinPtr
 //

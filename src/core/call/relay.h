@@ -1,6 +1,5 @@
 // Relay: the base of objects that answer a parent call with the reply to one child call at a time.
-// A call is one request in flight. Its source delivers the reply in parts, and its sink receives
-// them.
+// A call's source delivers the reply in parts, and its sink receives them.
 //
 //   parent's sink <--on_reply-- Relay <--on_reply-- the child's source
 //   parent's sink --resume, discard--> Relay --resume, discard--> the child's source

@@ -1,6 +1,4 @@
 // What a target that answers each client in order of arrival must know about routes.
-// A target accepts requests, a route forwards them by a policy, and a call is one request in
-// flight.
 //
 // A route may send a client's earlier request after a later one, whose reply is then paused until
 // the earlier one is answered. The target ends that deadlock with ReplySink::on_blocked().

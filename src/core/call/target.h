@@ -1,6 +1,5 @@
 // Target: anything that a call can be sent to, such as a pool, a route, a ring or the embedded
 // store.
-// A call is one request in flight.
 //
 // A target has one send() per protocol and overrides those that it speaks; the defaults refuse the
 // request. A class that overrides only one of them adds `using call::Target::send`.

@@ -1,5 +1,4 @@
 // Tracer: the hook through which targets report the calls of a traced request.
-// A call is one request in flight, and a target is anything that accepts calls, such as a pool.
 //
 // A call is traced if Origin::trace is not 0. Child calls inherit that field, so only the places
 // where a call leaves the worker test it, and an untraced call costs them one branch.

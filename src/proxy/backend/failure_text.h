@@ -1,5 +1,4 @@
 // Composes the error replies that a pool generates itself, in the pool's error style.
-// A call is one request in flight, and a greeting is the login that a new connection sends first.
 //
 // The kvferry style says what failed, where, and whether the command may have run. The twemproxy
 // style is the text of a system error. Redis clients receive the same facts as a RESP error whose

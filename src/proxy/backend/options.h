@@ -3,8 +3,8 @@
 // The config module fills it in. The defaults here are those of kvferry's own file format, and
 // config overrides them for the other formats (docs/reference/configuration.md).
 //
-// A link is one connection to a backend, and a call is one request in flight. A pin is a backend
-// connection reserved for one Redis client. A gutter is a spare pool for a failed backend's keys.
+// A pin is a backend connection reserved for one Redis client. A gutter is a spare pool for a
+// failed backend's keys.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // EnginePort carries one worker's jobs to the replication engine: the requests of the worker's
-// clients, and the messages that arrive from peers. A call is one request in flight. A call must
+// clients, and the messages that arrive from peers. A call must
 // live until it is answered, which may happen before run_keyless() or send() returns.
 //
 // The engine runs on the first worker, whose port calls the engine directly. The port of any other

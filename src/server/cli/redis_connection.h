@@ -60,7 +60,7 @@ class RedisConnection {
   std::size_t sent_bytes_ = 0;  // Of `output_`.
   std::string input_;
   std::size_t received_bytes_ = 0;  // Of `input_`.
-  std::size_t taken_bytes_ = 0;     // Of those.
+  std::size_t taken_bytes_ = 0;     // The received bytes that the reply scanner has consumed.
   bool may_need_tls_;               // The connection is plain, and has received nothing yet.
   std::string send_error_;
   std::string error_;

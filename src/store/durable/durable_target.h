@@ -3,7 +3,7 @@
 // Writes are answered after their commit. A read of cached data may be answered within send(). Its
 // publish/subscribe channels are those of the embedded store.
 //
-// A call is one request in flight. A pin keeps the state of one Redis client, such as its WATCH.
+// A pin keeps the state of one Redis client, such as its WATCH.
 //
 // Threads: one worker.
 #pragma once

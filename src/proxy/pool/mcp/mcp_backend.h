@@ -1,6 +1,5 @@
 // McpBackend holds one worker's connections to one server of a Lua script, and chooses the
 // connection for each call.
-// A link is one such connection, and a call is one request in flight.
 //
 // The calls of one event-loop iteration form a batch. It goes to the first connection that is
 // healthy and idle, or else to the least loaded healthy one. The depth limit is checked only at the

@@ -20,7 +20,9 @@ namespace kvferry::cli {
 
 class EvictionGuard {
  public:
-  /// Takes each survey of the source, beginning with one before the first read.
+  /// Fails `source` if a server has evicted keys since the first call, or is nearly full when it is
+  /// first seen. A server that was already evicting is exempt. Call it before the first read, and
+  /// after each survey.
   void check(Side& source, const SurveyedServers& servers);
 
   bool has_seen_evictions() const noexcept { return has_seen_evictions_; }

@@ -35,8 +35,9 @@ class ScriptAddresses {
   ScriptAddresses(const ScriptAddresses&) = delete;
   ScriptAddresses& operator=(const ScriptAddresses&) = delete;
 
-  /// Calls `listener` with the address after a new lookup, and then after each change, until it
-  /// expires. `tls` is null for a backend without TLS.
+  /// Looks the name up again, and passes the address to `listener`. Each later change is reported
+  /// too, until the listener's owner destroys the listener. `tls` is null for a backend without
+  /// TLS.
   void find(const std::string& host, std::uint16_t port, const net::TlsContextPtr& tls,
             const Listener& listener);
 

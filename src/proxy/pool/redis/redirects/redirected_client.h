@@ -54,7 +54,8 @@ class RedirectedClient final : private call::ReplySink, private call::ReplySourc
   void on_scanned() { needs_scan_ = false; }
   bool tracks(const call::Call& call) const;
 
-  /// Becomes the sink of the current call of `requests`, unless it is already.
+  /// Intercepts the reply to `call`, so that the call can follow a redirect. Returns the call's
+  /// record, which is created on first use.
   TrackedCall& track(call::Call& call, backend::UnansweredRequests& requests,
                      const LanePlace& place);
   void hold(std::unique_ptr<UnroutedCall> request);
