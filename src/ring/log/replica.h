@@ -117,8 +117,8 @@ class Replica {
   std::optional<CopyCause> copy_cause() const noexcept { return context_.journal.copy_cause(); }
   bool is_storing() const noexcept { return !context_.journal.is_idle(); }
   bool is_reading() const noexcept { return context_.journal.is_reading(); }
-  /// Whether this replica leads, and either a request is unanswered or a follower that keeps up has
-  /// yet to confirm an entry.
+  /// Whether this replica leads, and either a request is unanswered or an entry is yet to be
+  /// confirmed by a follower that keeps up, or by a slower voter that is still heard.
   bool is_busy() const { return leader_ && leader_->is_busy(); }
   /// Whether this replica leads, and the other voters could not form a working majority without it.
   bool is_indispensable() const { return leader_ && !leader_->is_dispensable({}); }

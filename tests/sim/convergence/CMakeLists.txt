@@ -62,6 +62,7 @@ add_executable(convergence_sim_test
   scripted_faults_test.cc
   serial_history_test.cc
   story_test.cc
+  slow_founding_test.cc
   sweep_test.cc
   urgent_purge_test.cc
   waits_test.cc
