@@ -14,10 +14,11 @@ from support.redis import request
 
 DOCUMENT = Path(__file__).resolve().parents[3] / "docs/reference/routelib.md"
 FILE = re.compile(r"^-- file: .*\n", re.MULTILINE)
+README_PORTS = {"a": "11215", "b": "11216"}  # Its reader starts these servers, perhaps beside the package's service.
 
 
 def blocks():
-    return lua_docs.blocks_of(DOCUMENT, DOCUMENT.parents[1] / "README.md", lua_docs.LIBRARY_EXAMPLES)
+    return lua_docs.blocks_of(DOCUMENT, DOCUMENT.parents[2] / "README.md", lua_docs.LIBRARY_EXAMPLES)
 
 
 @pytest.fixture(scope="module")
@@ -39,7 +40,7 @@ def test_block(block, servers, redis_servers, scripted, wire, redis_wire):  # py
         block = block.replace(port, str(redis_servers[name].port))
     for name, port in lua_docs.PORTS.items():
         wire(servers[name].port).ask(b"flush_all\r\n", b"OK\r\n")
-        block = block.replace(port, str(servers[name].port))
+        block = re.sub(r"\b(%s|%s)\b" % (port, README_PORTS[name]), str(servers[name].port), block)
     files = [text for text in FILE.split(block) if text]
     steps = lua_docs.STEP.findall(block)
     assert steps, "nothing is asked"

@@ -27,7 +27,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 from check_docs import document_block  # noqa: E402
 
-PORTS = [9115, 9116, 11211, 11212, 11213, 11214, 11311, 11312, 11321, 11322, 11341, 11342, 22121, 22122]
+PORTS = [9115, 9116, 11211, 11212, 11213, 11214, 11215, 11216, 11321, 11322, 11341, 11342, 22121, 22122]
 # Who is not root needs a user namespace as well. They stay who they are in it, as memcached behaves differently for root.
 AS_USER = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
 ENTER = ["unshare", "--net", *AS_USER, "--pid", "--fork", "--kill-child"]
@@ -145,7 +145,7 @@ def test_the_proxy_without_a_file_stores_and_reads():
 
 
 def test_the_route_answers_what_it_says():
-    servers = start(document_block(README, "route"), "route", 11311, 11312, 22122)
+    servers = start(document_block(README, "route"), "route", 11215, 11216, 22122)
     check_session(servers, document_block(README, "route-client"))
     _, printed = (ROOT / "examples/routes.lua").read_text().split("\n", 1)
     assert "```lua\n%s```" % printed in README.read_text()
