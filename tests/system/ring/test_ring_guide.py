@@ -97,10 +97,10 @@ def test_a_ring_of_redis_servers_admits_only_its_own_clients_and_nodes(reader, t
 
 
 def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reader, tmp_path, cleanup):
-    def statuses(host: str) -> list:
+    def statuses(host: str, port: int = 9116) -> list:
         """Returns the HTTP statuses of the health check, and of the metrics without and with the token."""
         requests = ["/readyz", "/metrics", '/metrics -H "Authorization: Bearer $(cat ring/admin.pw)"']
-        curl = "curl -s -o /dev/null -w '%{http_code}' http://" + host + ":9115"
+        curl = "curl -s -o /dev/null -w '%{http_code}' http://" + f"{host}:{port}"
         return [reader.type(curl + request + " || true") for request in requests]
 
     for host in reader.site.hosts[1:5]:
@@ -113,8 +113,9 @@ def test_a_ring_of_memcached_servers_opens_its_health_checks_to_a_balancer(reade
     reader.follow(document_block(GUIDE, "guide-start"))
     with reader.site.hosts[0].entered():
         assert not serves_peer(hosts[0], request=b"get k\r\n")
-    assert [statuses(host)[0] for host in hosts] == ["000"] * 3, "the port listens only on loopback"
+    assert [statuses(host, 9115)[0] for host in hosts] == ["000"] * 3, "the port listens only on loopback"
 
+    reader.edit(document_block(GUIDE, "guide-open-admin-edit"))
     reader.type(document_block(GUIDE, "guide-open-admin"))
     assert [statuses(host) for host in hosts] == [["200", "401", "200"]] * 3
 
