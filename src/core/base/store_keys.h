@@ -16,8 +16,7 @@ inline constexpr std::size_t kStoreKeyBytesMax = 4096;
 inline constexpr std::size_t kStoreNameBytesMax = kDatabasePrefixBytes + kStoreKeyBytesMax;
 inline constexpr std::size_t kShortKeyBytesMax = 250;
 
-/// Whether `name` is a key of database 0 with 1 to 250 bytes. memcached clients see only those, and
-/// stores up to release 0.4.0 hold no others.
+/// Whether `name` is a key of database 0 with 1 to 250 bytes. memcached clients see only those.
 constexpr bool is_short_name(std::string_view name) noexcept {
   return !name.empty() && name.size() <= kShortKeyBytesMax && !has_database(name);
 }
@@ -33,9 +32,6 @@ constexpr bool is_store_name(std::string_view name) noexcept {
 }
 
 inline constexpr std::string_view kLongKeyError = "ERR kvferry: a key has at most 4096 bytes";
-inline constexpr std::string_view kShortKeysError =
-    "ERR kvferry: a key has 1 to 250 bytes while a member of the ring runs release 0.4.0 or "
-    "earlier; upgrade it";
 inline constexpr std::string_view kNoDatabaseError = "ERR DB index is out of range";
 
 /// Returns the error for a Redis client's key that the stores refuse, and otherwise "".

@@ -228,10 +228,6 @@ const std::string& Database::path() const noexcept {
   return shared_->options.path;
 }
 
-std::size_t Database::earlier_item_bytes_max() const noexcept {
-  return shared_->options.earlier_item_bytes_max;
-}
-
 std::size_t Database::item_bytes_max() const noexcept {
   return shared_->options.item_bytes_max;
 }

@@ -82,8 +82,6 @@ struct DatabaseOptions {
   std::string path{};
   std::size_t memory_bytes = std::size_t{128} << 20;
   std::size_t item_bytes_max = std::size_t{1} << 20;
-  /// What the same configuration means to release 0.3.0, whose default was lower.
-  std::size_t earlier_item_bytes_max = std::size_t{1} << 20;
   /// Other nodes of a ring have its data too. It then verifies its checksums in the background, and
   /// advises no backup for damage.
   bool is_replica = false;
@@ -128,7 +126,6 @@ class Database {
   Policy policy() const;
   const std::string& path() const noexcept;
   std::size_t item_bytes_max() const noexcept;
-  std::size_t earlier_item_bytes_max() const noexcept;
   bool is_open() const noexcept;
   /// Returns whether the database is open and accepts all kinds of writes.
   bool is_writable() const noexcept;

@@ -199,9 +199,6 @@ std::string_view Execution::check_ring(const Command& command, Words words,
     return "ERR kvferry: a script sees the keys of one node; send this command from the client";
   }
   for (const std::string_view key : keys_) {
-    if (ring.needs_short_keys && !base::is_short_name(key)) {
-      return base::kShortKeysError;
-    }
     const auto is_beside = [&, part = tagged_part(key, ring.hash_tag)](std::string_view declared) {
       return tagged_part(declared, ring.hash_tag) == part;
     };

@@ -14,12 +14,9 @@ constexpr std::string_view kCallerMark = "\xfe\xffkvferry caller 1:";
 /// The expiry of a key that has no item.
 constexpr std::string_view kNoItem = "-";
 
-enum OptionBit : std::int64_t {
-  kLoggedBit = 1,
-  kReadBit = 2,
-  kLimitsKeysBit = 4,
-  kShortKeysBit = 8
-};
+constexpr std::int64_t kLoggedBit = 1;
+constexpr std::int64_t kReadBit = 2;
+constexpr std::int64_t kLimitsKeysBit = 4;  // The next bit is reserved, because 0.8.0 can set it.
 
 }  // namespace
 
@@ -43,10 +40,8 @@ std::optional<RingCaller> read_caller_word(std::string_view word) {
 std::string options_word(const RingScriptOptions& options) {
   std::string word;
   resp::ReplyWriter writer(resp::Version::Two, word);
-  writer.integer((options.is_logged ? kLoggedBit : OptionBit{}) |
-                 (options.is_read ? kReadBit : OptionBit{}) |
-                 (options.limits_keys ? kLimitsKeysBit : OptionBit{}) |
-                 (options.needs_short_keys ? kShortKeysBit : OptionBit{}));
+  writer.integer((options.is_logged ? kLoggedBit : 0) | (options.is_read ? kReadBit : 0) |
+                 (options.limits_keys ? kLimitsKeysBit : 0));
   writer.integer(static_cast<std::int64_t>(options.item_bytes_max));
   writer.integer(options.time_max.count());
   writer.bulk(options.hash_tag);
@@ -66,7 +61,6 @@ std::optional<RingScriptOptions> read_options_word(std::string_view word) {
   options.is_logged = (bits & kLoggedBit) != 0;
   options.is_read = (bits & kReadBit) != 0;
   options.limits_keys = (bits & kLimitsKeysBit) != 0;
-  options.needs_short_keys = (bits & kShortKeysBit) != 0;
   options.item_bytes_max = static_cast<std::uint64_t>(item_bytes_max);
   options.time_max = base::Millis(time_max_ms);
   return options;

@@ -28,10 +28,6 @@
 
 namespace kvferry::script {
 
-inline constexpr std::string_view kEarlierReleaseError =
-    "ERR kvferry: this ring runs scripts only when every member is known to have a release with "
-    "them; upgrade or start the others, which kvferry ring status shows";
-
 /// Whether `command` runs a script. FCALL does not count, because the stores have no functions.
 inline bool is_evaluation(const redis::Command& command) noexcept {
   using redis::Id;
@@ -50,14 +46,13 @@ struct RingScriptOptions {
   bool is_read = false;
   /// The script may use only its declared keys, and those with the same part within `hash_tag`.
   bool limits_keys = true;
-  bool needs_short_keys = false;  // Another member's store holds no others.
   std::string_view hash_tag{};
   std::uint64_t item_bytes_max = 0;  // For a key and its value; 0 sets no limit.
   base::Millis time_max{0};          // It replaces both parts of the TimeLimit, unless it is 0.
 };
 
 std::string caller_word(const RingCaller& caller);
-/// Returns nothing if `word` is a client's own argument, as it is from an earlier release.
+/// Returns nothing if `word` is a client's own argument.
 std::optional<RingCaller> read_caller_word(std::string_view word);
 std::string options_word(const RingScriptOptions& options);
 std::optional<RingScriptOptions> read_options_word(std::string_view word);

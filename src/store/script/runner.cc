@@ -298,7 +298,8 @@ Runner::Outcome Runner::evaluate_for_ring(const redis::Command& command, Words w
   const std::optional<RingScriptOptions> ring = read_options_word(words.back());
   const std::optional<RingCaller> client = read_caller_word(words[words.size() - kRingWords]);
   if (!ring || !client || words.size() < kFirstKeyAt + kRingWords) {
-    return refuse(kEarlierReleaseError, reply);
+    return refuse("ERR kvferry: the script has reached the store without the arguments of its ring",
+                  reply);
   }
   if (ring->time_max.count() > 0) {
     time_limit_ = {.cpu = ring->time_max, .elapsed = ring->time_max};

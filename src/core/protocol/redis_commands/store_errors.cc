@@ -33,13 +33,13 @@ std::optional<StoreRefusal> store_refusal_in(std::string_view reply) {
   const auto has = [reply](std::string_view error) {
     return reply.find(error) != std::string_view::npos;
   };
-  if (has(base::kLongKeyError) || has(base::kShortKeysError)) {
+  if (has(base::kLongKeyError)) {
     return StoreRefusal{.kind = Kind::KeyLength};
   }
   if (has(kOnlyStringsHint)) {
     return StoreRefusal{.kind = Kind::DataType, .command = command_quoted_in(reply)};
   }
-  if (has(kOnlyFirstDatabaseError)) {
+  if (has(kOnlyFirstDatabaseError.substr(0, kOnlyFirstDatabaseError.find(" until")))) {
     return StoreRefusal{.kind = Kind::Database};
   }
   return std::nullopt;

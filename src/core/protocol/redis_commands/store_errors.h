@@ -15,7 +15,7 @@
 namespace kvferry::redis {
 
 inline constexpr std::string_view kOnlyFirstDatabaseError =
-    "ERR kvferry: a ring has only database 0 until it uses protocol 2 and a store is open; "
+    "ERR kvferry: a ring has only database 0 until it has logs and a store is open; "
     "see `kvferry ring status`";
 
 /// The reply to OBJECT ENCODING for an item to which a memcached client has given flags.

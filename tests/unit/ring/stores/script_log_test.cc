@@ -146,10 +146,10 @@ TEST_P(StoreScriptLog, RefusesAValueThatAnotherNodeCouldNotStore) {
   EXPECT_EQ(leader.load("b").item.expiry, kAbsent);
 }
 
-TEST_P(StoreScriptLog, RefusesAScriptFromANodeOfAnEarlierRelease) {
+TEST_P(StoreScriptLog, RefusesAScriptWithoutTheArgumentsOfItsRing) {
   Node leader(GetParam());
   EXPECT_THAT(leader.lead(script_of("redis.call('set', KEYS[1], 1)", "an argument")),
-              HasSubstr("every member"));
+              HasSubstr("without the arguments of its ring"));
   EXPECT_EQ(leader.load("{a}1").item.expiry, kAbsent);
 }
 

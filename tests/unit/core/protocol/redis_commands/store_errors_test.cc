@@ -19,7 +19,7 @@ TEST(StoreErrors, TheRefusalOfADataTypeNamesTheCommand) {
 
 TEST(StoreErrors, RecognizesOnlyTheLimitsOfOurOwnStores) {
   EXPECT_TRUE(store_refusal_in(base::kLongKeyError));
-  EXPECT_TRUE(store_refusal_in(base::kShortKeysError));
+  EXPECT_TRUE(store_refusal_in(base::kLongKeyError));
   EXPECT_TRUE(store_refusal_in(kOnlyFirstDatabaseError));
   EXPECT_FALSE(store_refusal_in("-ERR unknown command 'LPUSH', with args beginning with: \r\n"));
 }
