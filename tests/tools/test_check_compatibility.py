@@ -25,7 +25,7 @@ def tree(tmp_path):
     put(tmp_path, "tests/cases/memcache/other.case")
     put(tmp_path, "tests/unit/lua/x_test.cc", "TEST(Things, Work) {\nTEST_F(Rig, Runs) {\n")
     put(tmp_path, "tests/system/test_x.py", "def test_it(fixture):\n    pass\n")
-    put(tmp_path, "docs/routelib.md", "text\n\n### All names\n\n| where | functions of `mcp` |\n| both | `wait` `log` |\n\n## More\n\n| `no` |\n")
+    put(tmp_path, "docs/reference/routelib.md", "text\n\n### All names\n\n| where | functions of `mcp` |\n| both | `wait` `log` |\n\n## More\n\n| `no` |\n")
 
     def problems(*names):
         put(tmp_path, "tests/COMPATIBILITY.md", "# T\n\n`free/text`\n\n| `wait`, `log` | %s |\n" % " ".join("`%s`" % name for name in names))
@@ -53,7 +53,7 @@ def test_cases_that_nobody_names(tree):
 
 
 def test_functions_without_a_test(tree):
-    put(tree.folder, "docs/routelib.md", "text\n\n### All names\n\n| both | `wait` `log` `sleep` |\n")
+    put(tree.folder, "docs/reference/routelib.md", "text\n\n### All names\n\n| both | `wait` `log` `sleep` |\n")
     assert tree(*ALL_CASES) == ["tests/COMPATIBILITY.md:1: no test is named for the function sleep"]
 
 

@@ -29,8 +29,8 @@ EVERY_TEST = ["base_test", "lua_test", "embed_test"]
     (["include/kvferry/client.h"], ["embed_test"]),
     (["tests/support/loop_rig.h"], EVERY_TEST),
     (["cmake/KvferryOptions.cmake"], EVERY_TEST),
-    (["src/base/README.md", "tests/support/ring.py", "docs/style.md"], []),
-    (["docs/metrics.md"], EVERY_TEST),
+    (["src/base/README.md", "tests/support/ring.py", "docs/internals/style.md"], []),
+    (["docs/reference/metrics.md"], EVERY_TEST),
     (None, EVERY_TEST),
 ])
 def test_a_change_selects_its_module_and_the_dependants(paths, expected):
