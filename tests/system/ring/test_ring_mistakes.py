@@ -517,7 +517,7 @@ def member_list(ring_id: int = 0, generation: int = 0, members=()) -> bytes:
 
 def hello(listed: bytes = member_list(), process: int = 1) -> bytes:
     envelope = bytes(8) + stamp(HELLO_EPOCH)
-    sender = b"\x01" + stamp(1, process) + roster_entry() + string("") + string("store")
+    sender = b"\x02" + stamp(1, process) + roster_entry() + string("") + string("store")
     state = bytes(8) + string("") + stamp() + bytes(7)
     about_receiver = bytes(8) + string("") + bytes(5)
     client_ports = (string("") + bytes(2)) * 2
@@ -545,7 +545,7 @@ def peer_port(node):
 
 MALFORMED_HELLOS = {
     "is incomplete": lambda _: hello()[:-1],
-    "does not have the length of its format": lambda _: hello() + b"\x00",
+    "does not have the length of its format": lambda _: hello() + bytes(200),  # More than a trace and a profile.
     "names no valid process": lambda _: hello(process=0),
     "list of members in the hello is malformed": hello_with_a_wrong_list,
 }
