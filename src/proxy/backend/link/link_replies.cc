@@ -66,11 +66,7 @@ std::size_t LinkReplies::deliver_memcache(std::string_view bytes) {
       break;
     }
     if (parsed.is_failed()) {
-      connection_.fail(Failure{.kind = FailureKind::BadReply,
-                               .error = 0,
-                               .may_have_run = !is_other,
-                               .evidence = rest},
-                       !is_other);
+      fail_as_malformed(rest);
       return bytes.size();
     }
     const ReplyChunk& chunk = parsed.value();
@@ -88,6 +84,15 @@ std::size_t LinkReplies::deliver_memcache(std::string_view bytes) {
     }
   }
   return taken;
+}
+
+void LinkReplies::fail_as_malformed(std::string_view bytes) {
+  const bool is_for_call = !is_for_no_call();
+  connection_.fail(Failure{.kind = FailureKind::BadReply,
+                           .error = 0,
+                           .may_have_run = is_for_call,
+                           .evidence = bytes},
+                   is_for_call);
 }
 
 ReplyKind LinkReplies::other_reply_kind() const {

@@ -61,6 +61,7 @@ class LinkReplies {
   memcache::ReplyKind other_reply_kind() const;
   void drop_late(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void fail_as_stray(std::string_view bytes);
+  void fail_as_malformed(std::string_view bytes);
   void hand_over(call::Call& call, const memcache::ReplyChunk& chunk, std::string_view bytes);
   void hand_over_part(call::Call& call, memcache::ReplyCode code, std::string_view bytes,
                       bool is_first);

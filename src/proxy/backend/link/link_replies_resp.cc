@@ -112,11 +112,7 @@ std::size_t LinkReplies::deliver_resp(std::string_view bytes) {
       break;
     }
     if (parsed.is_failed()) {
-      connection_.fail(Failure{.kind = FailureKind::BadReply,
-                               .error = 0,
-                               .may_have_run = !is_other,
-                               .evidence = rest},
-                       !is_other);
+      fail_as_malformed(rest);
       return bytes.size();
     }
     const RespChunk& chunk = parsed.value();
