@@ -280,7 +280,7 @@ struct Piece {
   /// The piece's number, counted from 0. Sending the latest piece again does no harm.
   std::uint32_t index = 0;
   Kind kind = Kind::More;
-  Value value{};
+  Value value{};  // The bytes of several pieces from Store::load() in a row count as one piece.
 
   static auto fields(auto& self) { return std::tie(self.id, self.index, self.kind, self.value); }
 };

@@ -131,7 +131,7 @@ std::string shifted_memcached_command(std::string_view command, std::int64_t sec
 void shift_field_expiry(Value& value, std::int64_t seconds) {
   std::vector<std::string_view> words;
   if (static_cast<Encoding>(value.encoding) != Encoding::ExpiringHash ||
-      !resp::split_words(value.bytes, words)) {
+      !split_elements(value.bytes, words)) {
     return;
   }
   std::string shifted;

@@ -334,4 +334,17 @@ void PieceDigest::FreeState::operator()(XXH3_state_s* state) const noexcept {
   XXH3_freeState(state);
 }
 
+bool split_elements(std::string_view pieces, std::vector<std::string_view>& words) {
+  words.clear();
+  std::vector<std::string_view> own;
+  resp::ReplyCursor cursor(pieces);
+  do {
+    if (std::string_view piece; !cursor.value(piece) || !resp::split_words(piece, own)) {
+      return false;
+    }
+    words.append_range(own);
+  } while (!cursor.is_over());
+  return true;
+}
+
 }  // namespace kvferry::convergence

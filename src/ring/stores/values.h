@@ -57,6 +57,9 @@ std::size_t element_width(Encoding encoding) noexcept;
 bool split_collection(Encoding encoding, std::string_view bytes,
                       std::vector<std::string_view>& words);
 
+/// Sets `words` to the elements in `pieces`, which is one piece of a collection or several in a
+/// row.
+bool split_elements(std::string_view pieces, std::vector<std::string_view>& words);
 /// Divides a well-formed value into pieces of about kPieceBytes. A stream stays in one piece.
 std::vector<std::string> split_value(Encoding encoding, std::string_view bytes);
 /// Reverses split_value() for any value but a stream.

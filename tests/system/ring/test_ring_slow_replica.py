@@ -93,6 +93,23 @@ def test_a_deposed_restarted_or_replaced_node_heals_while_short_lifetimes_are_re
             ring.wait_equal()
 
 
+def test_a_slow_disk_takes_several_pieces_of_a_large_value_with_each_sync(tmp_path):
+    pieces = 160
+    with ShapedRing(tmp_path, USUAL[0][0], fsync_ms=150) as ring:
+        quick, _, slow = ring.start_all().wait_healthy().leader_first()
+        with ring.client(quick) as client:
+            for _ in range(pieces):
+                client.value("RPUSH", "queue", *[b"x" * 8192] * 64)
+        ring.crash(slow)
+        shutil.rmtree(slow.data)
+        with ring.slow_disks([slow]):
+            ring.start(slow)
+            ring.wait_healthy()
+            syncs = (slow.machine.disk.folder / "sync").stat().st_size
+        assert 0 < syncs < pieces // 2
+        ring.wait_equal()
+
+
 @pytest.mark.parametrize("store", ["managed", pytest.param("durable", marks=pytest.mark.slow)])
 def test_no_write_fails_while_a_node_is_added_under_a_leader_with_a_slow_disk(tmp_path, store):
     """The disk is just fast enough for its node to stay the leader."""

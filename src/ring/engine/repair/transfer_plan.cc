@@ -1,5 +1,7 @@
 #include "ring/engine/repair/transfer_plan.h"
 
+#include <algorithm>
+
 #include "ring/model/store.h"
 
 namespace kvferry::convergence {
@@ -37,6 +39,12 @@ PieceStep plan_piece(const PieceArrival& arrival) noexcept {
   const Item& item = arrival.piece.item;
   const bool matches = item.version == arrival.version || !arrival.checks_version;
   return item.is_present() && matches ? PieceStep::StageNext : PieceStep::Restart;
+}
+
+std::uint32_t pieces_per_step(base::Millis fastest) noexcept {
+  constexpr base::Millis kTimePerPiece{25};
+  return static_cast<std::uint32_t>(
+      std::clamp<std::int64_t>(fastest / kTimePerPiece, 1, kPiecesPerStepMax));
 }
 
 }  // namespace kvferry::convergence

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/base/clock.h"
 #include "ring/model/messages.h"
 
 namespace kvferry::convergence {
@@ -60,5 +61,13 @@ enum class PieceStep : std::uint8_t {
 };
 
 PieceStep plan_piece(const PieceArrival& arrival) noexcept;
+
+/// A store takes at most this many pieces of a value in one step.
+inline constexpr std::uint32_t kPiecesPerStepMax = 16;
+
+/// Returns how many pieces the store should take in one step, if its fastest step so far has taken
+/// `fastest`. Each step waits for one sync, so a slow disk gets several pieces at once. A fast disk
+/// gets one, because the server answers no client during a step.
+std::uint32_t pieces_per_step(base::Millis fastest) noexcept;
 
 }  // namespace kvferry::convergence

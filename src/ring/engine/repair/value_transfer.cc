@@ -144,27 +144,43 @@ bool ValueTransfer::refuses(const KeyState& local) {
 }
 
 void ValueTransfer::stage(Value value) {
+  auto& [progress, piece, gathered, fastest_step] = receiving();
   const std::size_t bytes = value.bytes.size();
-  Piece& piece = receiving().piece;
   piece.kind = cursor_.empty() ? Piece::Kind::Last : Piece::Kind::More;
-  piece.value = std::move(value);
-  stage_piece(node_, key(), piece, [self = shared_from_this(), bytes](StoreOutcome outcome) {
-    self->on_staged(outcome, bytes);
-  });
+  if (gathered++ == 0) {
+    piece.value = std::move(value);
+  } else {
+    piece.value.bytes += value.bytes;
+  }
+  if (piece.kind == Piece::Kind::More &&
+      gathered < pieces_per_step(fastest_step.value_or(base::Millis(0)))) {
+    go_on(bytes);
+    return;
+  }
+  stage_piece(node_, key(), piece,
+              [self = shared_from_this(), began = node_.environment.now()](StoreOutcome outcome) {
+                self->on_staged(outcome, began);
+              });
 }
 
-void ValueTransfer::on_staged(StoreOutcome outcome, std::size_t bytes) {
-  auto& [progress, piece] = receiving();
+void ValueTransfer::go_on(std::size_t bytes) {
+  if (session_.options.is_background && !receiving().progress->is_awaited) {
+    node_.pace(bytes, [self = shared_from_this()] { self->request_piece(); });
+  } else {
+    request_piece();
+  }
+}
+
+void ValueTransfer::on_staged(StoreOutcome outcome, base::SteadyTime began) {
+  auto& [progress, piece, gathered, fastest_step] = receiving();
   if (outcome == StoreOutcome::Done && piece.kind == Piece::Kind::More) {
+    const auto took = std::chrono::floor<base::Millis>(node_.environment.now() - began);
+    fastest_step = std::min(took, fastest_step.value_or(took));
     ++piece.index;
     if (has_snapshot_) {
       node_.transfers.on_accepted(key());
     }
-    if (session_.options.is_background && !progress->is_awaited) {
-      node_.pace(bytes, [self = shared_from_this()] { self->request_piece(); });
-    } else {
-      request_piece();
-    }
+    go_on(piece.value.bytes.size() / std::exchange(gathered, 0));
     return;
   }
   // Give the caller a reference to the value that the store was building from pieces, even if

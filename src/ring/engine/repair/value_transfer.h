@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 
@@ -76,7 +77,9 @@ class ValueTransfer : public std::enable_shared_from_this<ValueTransfer> {
   };
   struct Receiving {
     Transfer* progress = nullptr;  // The node's record of this transfer, which the status shows.
-    Piece piece{};
+    Piece piece{};                 // It gathers the pieces that the store gets in its next step.
+    std::uint32_t gathered = 0;
+    std::optional<base::Millis> fastest_step{};
   };
 
   const std::string& key() const { return request_.wanted.front().key; }
@@ -85,7 +88,9 @@ class ValueTransfer : public std::enable_shared_from_this<ValueTransfer> {
   void admit(const Inspection& found);
   bool refuses(const KeyState& local);
   void stage(Value value);
-  void on_staged(StoreOutcome outcome, std::size_t bytes);
+  void on_staged(StoreOutcome outcome, base::SteadyTime began);
+  /// Requests the piece after one of `bytes`, at the pace of its kind of copy.
+  void go_on(std::size_t bytes);
   void request_piece();
   void on_piece(FetchReply* reply);
   /// Frees the pieces that the store has received, if there are any, and returns to the stage

@@ -226,19 +226,35 @@ void append_stage_step(std::string& out, const RedisLink& link, const std::strin
   step.elements.clear();
 }
 
+/// Appends the stream commands that the consecutive `pieces` of `step` stand for. Returns false if
+/// a piece is malformed.
+bool append_stream_pieces(std::string& out, std::string_view pieces, const StageStep& step) {
+  resp::ReplyCursor cursor(pieces);
+  for (bool is_first = step.previous.empty();; is_first = false) {
+    std::string_view piece;
+    StreamPart part;
+    const bool is_read = cursor.value(piece);
+    const bool is_last = step.is_last && cursor.is_over();
+    if (!is_read || !read_stream_piece(piece, is_first, is_last, part)) {
+      return false;
+    }
+    append_stream_build(out, "", part, is_first, is_last);
+    if (cursor.is_over()) {
+      return true;
+    }
+  }
+}
+
 /// Appends the commands that add a piece of a stream to the temporary key in which the stream is
 /// assembled. Returns the number of commands, or 0 for a malformed piece. A Lua script normally
 /// adds the entries. An entry with too many fields for Lua is added by a plain XADD between two
 /// script calls, and the second call fails unless it finds that entry.
 std::size_t append_stream_stage(std::string& out, const RedisLink& link, const std::string& key,
                                 StageStep& step, std::string_view bytes) {
-  const bool is_first = step.previous.empty();
-  StreamPart part;
-  if (!read_stream_piece(bytes, is_first, step.is_last, part)) {
+  std::string commands;
+  if (!append_stream_pieces(commands, bytes, step)) {
     return 0;
   }
-  std::string commands;
-  append_stream_build(commands, "", part, is_first, step.is_last);
   step.command = "STREAM";
   std::size_t count = 1;
   std::deque<std::string> lengths;
@@ -282,21 +298,24 @@ std::size_t append_stage(std::string& out, const RedisLink& link, const std::str
                  .name = name_after(piece),
                  .is_last = piece.kind == Piece::Kind::Last,
                  .command = encoding == Encoding::String ? "SET" : "RESTORE",
-                 .width = element_width(encoding),
-                 .elements = {value.bytes}};
+                 .width = element_width(encoding)};
   if (encoding == Encoding::Stream && !link.copies_streams) {
     return 0;
   }
   if (piece.kind == Piece::Kind::Discard) {
     step.command = "";
   } else if (encoding == Encoding::Stream) {
-    step.elements.clear();
     return append_stream_stage(out, link, key, step, value.bytes);
   } else if (encoding > Encoding::Dump) {
     step.command = add_command_of(encoding);
-    if (step.command.empty() || !resp::split_words(value.bytes, step.elements) ||
+    if (step.command.empty() || !split_elements(value.bytes, step.elements) ||
         step.elements.size() % step.width != 0) {
       return 0;
+    }
+  } else {
+    // Several pieces in one argument could exceed the server's `proto-max-bulk-len`.
+    for (std::size_t at = 0; at == 0 || at < value.bytes.size(); at += kPieceBytes) {
+      step.elements.push_back(std::string_view(value.bytes).substr(at, kPieceBytes));
     }
   }
   append_stage_step(out, link, key, step);
@@ -444,11 +463,12 @@ void stage_redis_piece(RedisLink& link, const std::string& key, const Piece& pie
     link.temporary_keys.begin_growth(id, name_after(piece),
                                      earlier + (kMemoryPerValueByteMax * added));
   }
-  // A piece of a stream gets a longer timeout. Redis 8.8 sorts a stream's pending entries by time,
-  // and may walk all of them to insert one.
+  // Several pieces get a longer timeout, and so does a piece of a stream. Redis 8.8 sorts a
+  // stream's pending entries by time, and may walk all of them to insert one.
   const bool may_be_slow =
       piece.kind == Piece::Kind::Last || piece.value.encoding == kStreamEncoding;
-  send_staging(link, key, command, count, may_be_slow ? kSlowWorkTimeMax : base::Millis(0),
+  send_staging(link, key, command, count,
+               may_be_slow || added > 2 * kPieceBytes ? kSlowWorkTimeMax : base::Millis(0),
                [&link, id, added, finish = std::move(done)](StoreOutcome outcome,
                                                             std::uint64_t size) mutable {
                  link.temporary_keys.end_growth(id, size, size == 0 ? 0 : added);

@@ -122,6 +122,36 @@ TEST_P(RedisEffectsOfCopies, EachTypeArrivesWholeWithOrWithoutASnapshot) {
   }
 }
 
+TEST_P(RedisEffectsOfCopies, SeveralPiecesInARowCountAsOne) {
+  start();
+  target_->servers[0]->ask(words({"CONFIG", "SET", "proto-max-bulk-len", "1mb"}));
+  for (const std::string arguments :
+       {"'APPEND', 'k', item", "'RPUSH', 'k', item", "'SADD', 'k', item", "'HSET', 'k', n, item",
+        "'ZADD', 'k', n / 7, item", "'XADD', 'k', n, 'f', item"}) {
+    for (const int per_step : {3, 100}) {
+      SCOPED_TRACE(arguments + ", " + std::to_string(per_step));
+      fill(arguments);
+      Loaded piece = load(kSnapshotCursor);
+      const Item item{piece.item.version, piece.item.expiry, staged_value(7)};
+      for (std::uint32_t index = 0; index == 0 || !piece.cursor.empty(); ++index) {
+        piece = index == 0 ? piece : load(piece.cursor);
+        Value gathered = piece.item.value;
+        for (int count = 1; count < per_step && !piece.cursor.empty(); ++count) {
+          piece = load(piece.cursor);
+          gathered.bytes += piece.item.value.bytes;
+        }
+        ASSERT_EQ(
+            stage(index, piece.cursor.empty() ? Piece::Kind::Last : Piece::Kind::More, gathered),
+            kDone);
+      }
+      EXPECT_EQ(target_->install("k", item), kDone);
+      EXPECT_EQ(encode(target_->state_of("k")), encode(source_->state_of("k")));
+      source_->erase("k");
+      target_->erase("k");
+    }
+  }
+}
+
 TEST_P(RedisEffectsOfCopies, AManagedServersClientsKeepTheirRoomDuringACopy) {
   start(true);
   fill("'ZADD', 'k', n, item");

@@ -27,16 +27,17 @@ call('UNLINK', name)
 if previous ~= '' then call('RENAME', previous, name) end
 local function build()
   if command == 'RESTORE' then
-    local payload = ARGV[12]
+    local payload = table.concat(ARGV, '', 12)
     if previous ~= '' or is_last ~= '1' then call('RPUSH', name, payload) end
     if is_last ~= '1' then return end
     payload = previous == '' and payload or table.concat(call('LRANGE', name, 0, -1))
     call('UNLINK', name)
     return call('RESTORE', name, 0, payload)
   elseif command == 'SET' then
-    if previous == '' then return call('SET', name, ARGV[12]) end
-    if type(redis.pcall('APPEND', name, ARGV[12])) == 'number' then return end
-    return call('SET', name, call('GET', name) .. ARGV[12])
+    local text = table.concat(ARGV, '', 12)
+    if previous == '' then return call('SET', name, text) end
+    if type(redis.pcall('APPEND', name, text)) == 'number' then return end
+    return call('SET', name, call('GET', name) .. text)
   elseif command == 'STREAM' then
     local at = 12
     while at <= #ARGV do

@@ -76,5 +76,12 @@ TEST(TransferPiece, DoesNotAskForASnapshotForEver) {
   EXPECT_EQ(step_for(kSnapshotCursor, found(kStaged), kSnapshotCursor), PieceStep::Fail);
 }
 
+TEST(PiecesPerStep, OnlyASlowDiskGetsSeveral) {
+  EXPECT_EQ(pieces_per_step(base::Millis(0)), 1U);
+  EXPECT_EQ(pieces_per_step(base::Millis(40)), 1U);
+  EXPECT_EQ(pieces_per_step(base::Millis(280)), 11U);
+  EXPECT_EQ(pieces_per_step(base::Millis(60'000)), kPiecesPerStepMax);
+}
+
 }  // namespace
 }  // namespace kvferry::convergence::transfer_plan_test
