@@ -1,11 +1,13 @@
 """A route that replicates keeps equal children equal, and answers as its first child does."""
 
 import hashlib
+import threading
 import time
 
 import pytest
 
 from support import redis_route_files
+from support.copy_sides import Relay
 from support.process import wait_for
 from support.redis import ReplyError, value_of
 from support.routed_servers import contents, pipeline, send_all, wait_blocked, wait_equal
@@ -67,6 +69,39 @@ def test_a_blocking_pop_reaches_every_child(redis_route, route):
     replies = pipeline(routed.client, "RPUSH l x y x 4 5 6 x y x", "ZADD z 1 p 2 q 3 r 4 s 5 t", *pops)
     assert (replies[2], replies[-1]) == ([b"l", b"x"], None)
     assert wait_equal(routed.direct("a"), routed.direct("b")) == {"l": [b"4", b"5"], "m": [b"6", b"x"], "z": [b"s", b"4"]}
+
+
+@pytest.mark.parametrize("push, pop", [
+    (["LPUSH jobs late"], "BRPOP jobs 5"), (["ZADD jobs 1 late"], "BZPOPMIN jobs 5"),
+    (["MULTI", "HSET job f v", "RPUSH jobs late", "EXEC"], "BLMOVE jobs taken LEFT LEFT 5"),
+    ([("EVAL", "return redis.call('LPUSH', KEYS[1], 'late')", 1, "jobs")], "BLPOP jobs 5"),
+    (["XADD stream * f late"], "XREADGROUP GROUP g one BLOCK 5000 STREAMS stream >")], ids=lambda each: str(each)[:12])
+def test_a_pop_through_another_proxy_does_not_overtake_the_push_that_woke_it(kvferry, redis_route, redis_wire, push, pop):
+    """The producer's way to the second child is slow until the consumer has its reply, or has waited a while in vain."""
+    routed, popped = redis_route(ALLSYNC), threading.Event()
+    routed.client.value("XGROUP", "CREATE", "stream", "g", 0, "MKSTREAM")
+    second = routed.servers["b"]
+    with Relay(second, b"late", lambda: popped.wait(0.5), 1) as relay:
+        other = kvferry(routed.config(ALLSYNC).replace(second.address + ":", "127.0.0.1:%d:" % relay.port))
+        producer = redis_wire(other.port())
+        send_all(routed.client, pop)
+        wait_blocked(routed.direct("a"))
+        send_all(producer, *push)
+        assert b"late" in routed.client.receive_reply()
+        routed.client.value("SET", "after", "the effect")
+        popped.set()
+        assert not any(producer.receive_reply().startswith(b"-") for _ in push)
+        assert "jobs" not in wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+def test_pipelined_pushes_keep_their_order_and_do_not_run_without_the_second_child(redis_route):
+    routed = redis_route(ALLSYNC)
+    assert pipeline(routed.client, *("RPUSH jobs %d" % number for number in range(500)), "LLEN jobs") == [*range(1, 501), 500]
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {"jobs": [b"%d" % number for number in range(500)]}
+    routed.servers["b"].kill()
+    wait_for(lambda: "UNAVAIL" in str(routed.client.value("SET", "probe", 1)), 10, "the second child is down")
+    assert "UNAVAIL" in str(routed.client.value("RPUSH", "jobs", "refused"))
+    assert routed.direct("a").value("LLEN", "jobs") == 500
 
 
 def test_a_pop_removes_no_other_job_from_a_new_child_and_survives_its_failure(redis_route):

@@ -254,9 +254,24 @@ void RedisCopy::add_group_read(Words words, std::string_view reply) {
     }
     const std::string delivered = std::to_string(elements_of(entries).size());
     if (at < read.keys.size() && delivered != "0") {
+      if (read.ids[at] == ">") {
+        add_entries(key, entries);
+      }
       Texts effect = {"XREADGROUP", "GROUP", read.group, read.consumer, "COUNT", delivered};
       effect.resize(effect.size() + (read.is_acknowledged ? 0 : 1), "NOACK");
       effect.insert(effect.end(), {"STREAMS", key, read.ids[at]});
+      add(effect);
+    }
+  }
+}
+
+/// The effect of an XADD can arrive after that of the read which it has woken, so the read brings
+/// its entries along. A child refuses an entry that it has already.
+void RedisCopy::add_entries(std::string_view key, std::string_view entries) {
+  for (const std::string_view entry : elements_of(entries)) {
+    Texts effect = {"XADD", key, "NOMKSTREAM", resp::first_text_in(entry).value_or("")};
+    if (const Texts parts = elements_of(entry); parts.size() == 2) {
+      append_first_texts(parts[1], effect);
       add(effect);
     }
   }

@@ -49,6 +49,7 @@ class RedisCopy {
   void add_sorted_pop(std::string_view reply);
   void add_move(const redis::Command& command, Words words, std::string_view reply);
   void add_group_read(Words words, std::string_view reply);
+  void add_entries(std::string_view key, std::string_view entries);
   void add_claim(const redis::Command& command, Words words, std::string_view reply);
 
   const KeyShare& share_;

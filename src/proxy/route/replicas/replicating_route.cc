@@ -6,8 +6,10 @@
 #include <map>
 #include <span>
 
+#include "core/base/check.h"
 #include "core/call/server_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/command_names.h"
 #include "core/request/each_request.h"
 #include "core/request/key_effect.h"
 #include "proxy/route/bridge/memcache_op.h"
@@ -20,7 +22,7 @@ namespace {
 using request::RedisCommandOrBlock;
 
 /// The values of RouteRun::tries.
-enum Stage : std::uint8_t { kUnled, kAwaitsFirst, kAwaitsQuorum };
+enum Stage : std::uint8_t { kUnled, kAwaitsOthers, kAwaitsFirst, kAwaitsQuorum };
 /// The bits of RouteRun::mark.
 constexpr std::uint64_t kRecorded = 1;     // The request has a recorded script.
 constexpr std::uint64_t kSkipsMirror = 2;  // See find_obstacle().
@@ -30,6 +32,24 @@ bool has_first_decided(RouteRun& run) {
   const request::RouteReply& reply = run.context().reply(0);
   return run.context().is_complete(0) &&
          (reply.failure() ? is_final_error(reply) : !call::is_server_closed_error(reply.bytes()));
+}
+
+/// Returns whether the write `ask` counts as a push. All writes of lists and sorted sets do,
+/// because a pop that went to all children at once could take an element that only the others have
+/// yet.
+bool may_wake_pop(const RedisCommandOrBlock& ask) {
+  constexpr std::uint32_t kPopped =
+      redis::category_bit("list") | redis::category_bit("sortedset") | redis::category_bit("geo");
+  bool may_wake = false;
+  request::for_each_request(ask, [&may_wake](const redis::Request& request) {
+    const redis::Command& command = request.command;
+    const bool moves_key = command.id == redis::Id::Rename || command.id == redis::Id::Renamenx ||
+                           command.id == redis::Id::Copy || command.id == redis::Id::Restore;
+    may_wake = moves_key || command.key_rule == redis::KeyRule::Script ||
+               (command.is_write() && (command.categories & kPopped) != 0);
+    return !may_wake;
+  });
+  return may_wake;
 }
 
 /// join() is the cheaper question, but knows nothing of effects, and is stricter than needed for a
@@ -174,6 +194,8 @@ void ReplicatingRoute::start(RouteRun& run) {
 void ReplicatingRoute::on_wait_over(RouteRun& run) {
   if (run.tries == kUnled) {
     on_unled_wait_over(run);
+  } else if (run.tries == kAwaitsOthers) {
+    send_to_first(run);
   } else if (run.tries == kAwaitsFirst) {
     send_effect(run);
   } else {
@@ -252,15 +274,29 @@ void ReplicatingRoute::start_redis(RouteRun& run, request::RouteCommand& command
     run.refuse(error);
     return;
   }
+  send_redis(run, command, traits);
+}
+
+void ReplicatingRoute::send_redis(RouteRun& run, const request::RouteCommand& command,
+                                  RequestTraits traits) {
   const bool is_special =
       run.is_pinned() || run.mark != 0 || (traits & bit_of(RequestTrait::Chance)) != 0;
+  const bool is_push = !is_special && replication_.quorum == Quorum::All &&
+                       request::may_write(command.command()) && may_wake_pop(command.ask());
   if ((traits & kCrossingTraits) != 0) {
     run.hold_until_settled();
-  } else if (is_special) {
-    const bool is_alike = !command.is_block() && run.mark == 0 && !has_later_holders();
+  } else if (is_special || is_push) {
+    const bool is_alike = !command.is_block() && run.mark == 0 && !has_later_holders() &&
+                          !(is_push && children().front().takes_holds);
     run.hold(is_alike ? Followers::Alike : Followers::None);
   }
-  is_special ? send_special(run) : send_plain(run);
+  if (is_push) {
+    send_push(run);
+  } else if (is_special) {
+    send_special(run);
+  } else {
+    send_plain(run);
+  }
 }
 
 std::string ReplicatingRoute::find_obstacle(const RedisCommandOrBlock& ask, RequestTraits traits,
@@ -312,6 +348,29 @@ void ReplicatingRoute::send_plain(RouteRun& run) {
       enqueue_others(run, copy);
     }
   }
+  confirm(run);
+}
+
+void ReplicatingRoute::send_push(RouteRun& run) {
+  KVF_DCHECK(replication_.share.is_whole());
+  run.tries = kAwaitsOthers;
+  enqueue_others(run, run.request());
+  if (run.context().wait_until(run.child_count() - 1, WaitMode::Any, std::nullopt)) {
+    send_to_first(run);
+  }
+}
+
+void ReplicatingRoute::send_to_first(RouteRun& run) {
+  for (std::uint32_t i = 1; i < run.child_count(); ++i) {
+    request::RouteReply& reply = run.context().reply(i);
+    // A pool refuses at once, so this push could overtake the client's earlier ones.
+    if (reply.failure() && !reply.failure().may_have_run) {
+      run.answer_with(i);
+      return;
+    }
+    reply.keep();  // A child may reuse the buffer that the reply lies in.
+  }
+  run.enqueue(0);
   confirm(run);
 }
 

@@ -5,10 +5,14 @@
 //
 //   plain:    request --> all children ------------------------> confirm --> first child's reply
 //   special:  request --> first child --its effect--> the others --/
+//   push:     request --> the others ---------------> first child -/
 //
 // A request is special if the children could run it differently. That holds for the traits Chance,
 // Blocks and Watch, for a recorded script, and for a write with a CAS value. Pins belong to the
 // first child.
+//
+// A push is a write that can wake a blocking pop, in a route that waits for all children. The pop
+// may come through any worker or proxy, and its effect must find the element on the other children.
 //
 // Threads: It is used on one worker.
 #pragma once
@@ -73,7 +77,10 @@ class ReplicatingRoute : public WaitingRoute {
   /// `skips_mirror` if it is the mirror that cannot run the write, and can delete its keys instead.
   std::string find_obstacle(const request::RedisCommandOrBlock& ask, RequestTraits traits,
                             bool& skips_mirror) const;
+  void send_redis(RouteRun& run, const request::RouteCommand& command, RequestTraits traits);
   void send_plain(RouteRun& run);
+  void send_push(RouteRun& run);
+  void send_to_first(RouteRun& run);
   void send_special(RouteRun& run);
   void send_effect(RouteRun& run);
   void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
