@@ -16,6 +16,8 @@ constexpr int kLeadershipTransferDelaysMax = 2;
 /// Under a steady load, an entry waits for the running store operation, and then for its own. A
 /// follower that keeps up lags by those two operations. The third allows for their variation.
 constexpr int kSavesBehindMax = 3;
+/// A follower is far behind if it has not been up to date for this long.
+constexpr base::Seconds kLagMax{5};
 
 /// Returns why a replica must resynchronize its keys from the leader, instead of just applying the
 /// leader's next entries. `is_contained` says whether the leader's log has the replica's last
@@ -50,6 +52,10 @@ bool Follower::is_prompt() const {
 
 bool Follower::is_up_to_date() const {
   return is_in_step() && hears_leader() && (applied() >= due_ || context_.now < keeps_up_until_);
+}
+
+bool Follower::is_far_behind() const {
+  return is_in_step() && hears_leader() && !is_up_to_date() && context_.now - kept_up_at_ > kLagMax;
 }
 
 bool Follower::expects_leadership_transfer() const {
@@ -499,6 +505,9 @@ void Follower::step() {
       guard_.follow(heartbeat, is_in_step());
     }
     step_copy(heartbeat);
+  }
+  if (is_up_to_date()) {
+    kept_up_at_ = context_.now;
   }
   note_commits();
   answer_own_clients();

@@ -39,7 +39,11 @@ namespace kvferry::convergence::log {
 class Follower {
  public:
   Follower(Context& context, CommitGuard& guard, MemberIndex leader) noexcept
-      : context_(context), guard_(guard), leader_(leader), heard_at_(context.now) {}
+      : context_(context),
+        guard_(guard),
+        leader_(leader),
+        heard_at_(context.now),
+        kept_up_at_(context.now) {}
 
   /// The Replica calls the on_message() overloads only with messages that the leader has sent in
   /// this follower's term.
@@ -64,6 +68,9 @@ class Follower {
   /// See Replica::is_prompt() and Replica::is_up_to_date().
   bool is_prompt() const;
   bool is_up_to_date() const;
+  /// Whether the replica's data is exact, but has not been up to date for some seconds. If another
+  /// voter failed, commits would have to wait until this one has caught up.
+  bool is_far_behind() const;
   /// Whether the leader is about to transfer its leadership to this voter, because this voter is
   /// preferred as the leader.
   bool expects_leadership_transfer() const;
@@ -115,6 +122,7 @@ class Follower {
   /// The latest heartbeat in which the leader's log ends with an entry of the leader's own term.
   std::optional<Heartbeat> heartbeat_;
   base::SteadyTime heard_at_;
+  base::SteadyTime kept_up_at_;  // When the replica was last up to date.
   Round round_{};
   Sequence stable_ = 0;
   /// The end of the leader's log at the heartbeat before the latest one. The replica counts as

@@ -22,6 +22,16 @@ bool may_await_entries(const Context& context, MemberIndex index,
           provenance->committed.last <= follower.stored);
 }
 
+/// A follower stores at most one window with each sync. With a fixed window, a slow disk could
+/// hardly catch up under load.
+std::size_t widened_window(const Context& context) {
+  constexpr base::Millis kSaveTimePerWindow{50};
+  constexpr std::int64_t kWindowsMax = 8;
+  const base::Millis save_time = context.outbox.timeouts().slowest_save_time(context.now);
+  return context.tuning.window_bytes_max *
+         static_cast<std::size_t>(std::min(1 + (save_time / kSaveTimePerWindow), kWindowsMax));
+}
+
 }  // namespace
 
 ProgressTracker::ProgressTracker(Context& context)
@@ -217,7 +227,8 @@ void ProgressTracker::replicate_to(MemberIndex index, FollowerProgress& follower
   is_holding_back_ = is_holding_back_ || is_held;
   const bool can_continue = follower.can_continue(tail);
   const auto is_window_full = [&] {
-    return has_window && follower.bytes_under_way(tail) >= tuning.window_bytes_max &&
+    const std::size_t bytes = follower.bytes_under_way(tail);
+    return has_window && bytes >= tuning.window_bytes_max && bytes >= widened_window(context_) &&
            !may_await_entries(context_, index, follower);
   };
   while (!is_held && can_continue && follower.sent < last && !is_window_full()) {

@@ -140,7 +140,7 @@ struct LogTuning {
   /// the leader's copy instead, because that comparison fetches several batches in parallel.
   std::size_t refetched_keys_max = 65'536;
   /// Flow control: the limit on the bytes of entries that the leader has sent to one follower, and
-  /// that the follower has not stored yet. A single entry may exceed the limit.
+  /// that it has not stored yet. A single entry may exceed it, and slow disks get a multiple.
   std::size_t window_bytes_max = std::size_t{4} << 20;
   /// The leader runs several submitted batches in one operation of its store, and adds no further
   /// batch once the operation has this many bytes.

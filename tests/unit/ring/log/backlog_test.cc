@@ -59,6 +59,46 @@ TEST_F(LogBacklog, TheLeaderKeepsTheEntriesThatALiveFollowerLacks) {
   EXPECT_EQ(rig_.node(3).stored.position, rig_.node(1).stored.position);
 }
 
+TEST_F(LogBacklog, AFollowerIsFarBehindOnlyAfterSomeSecondsAndUntilItHasCaughtUp) {
+  const auto is_far_behind = [this] { return rig_.replica(3).follower()->is_far_behind(); };
+  write(5);
+  rig_.run(10'000);
+  EXPECT_FALSE(is_far_behind()) << "an idle follower";
+  rig_.node(3).is_stalled = true;
+  write(30);
+  rig_.run(2'000);
+  EXPECT_FALSE(is_far_behind());
+  rig_.run(4'000);
+  EXPECT_TRUE(is_far_behind());
+  EXPECT_FALSE(rig_.replica(2).follower()->is_far_behind());
+  rig_.node(3).is_stalled = false;
+  rig_.run(300);
+  EXPECT_FALSE(is_far_behind());
+}
+
+TEST_F(LogBacklog, ASlowDiskGetsAWiderWindow) {
+  const auto received_by_third = [this] {
+    const std::uint64_t before = rig_.node(3).stored.position.sequence.value;
+    std::uint64_t last = before;
+    rig_.drops = [&](const rig::Envelope& envelope) {
+      const auto* const append = std::get_if<Append>(&envelope.message);
+      if (envelope.to == 3 && append != nullptr && !append->entries.empty()) {
+        last = append->entries.back().position.sequence.value;
+      }
+      return false;
+    };
+    rig_.node(3).is_stalled = true;
+    write(30);
+    rig_.drops = {};
+    rig_.node(3).is_stalled = false;
+    rig_.run(300);
+    return last - before;
+  };
+  const std::uint64_t usual = received_by_third();
+  rig_.node(1).busy.on_reported_save_time(3, base::Millis(300), rig_.now());
+  EXPECT_GT(received_by_third(), 3 * usual);
+}
+
 TEST_F(LogBacklog, TheLeaderKeepsNothingForASilentFollower) {
   rig_.isolate(3);
   write(30);

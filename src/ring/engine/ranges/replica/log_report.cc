@@ -160,12 +160,17 @@ TransferStatus own_transfer_status(const NodeContext& node, const RangeLogs& log
                                          transfer.per_mille});
     }
   }
-  if (leader_status.obstacle.empty() && logs.is_outrun()) {
+  if (leader_status.obstacle.empty() && logs.has_follower_that(&log::Follower::is_outrun)) {
     leader_status.obstacle =
         node.name(node.self()) +
         " cannot catch up, because the writes during its copy exceed the quarter of "
         "memory_limit that a leader keeps for it; raise memory_limit on all nodes, or "
         "reduce the writes";
+  }
+  if (leader_status.obstacle.empty() && logs.has_follower_that(&log::Follower::is_far_behind)) {
+    leader_status.obstacle = node.name(node.self()) +
+                             " is far behind its leader; wait for it, and reduce the writes or "
+                             "give it a faster disk if it does not catch up";
   }
   return leader_status;
 }

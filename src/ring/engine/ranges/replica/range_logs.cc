@@ -554,10 +554,10 @@ bool RangeLogs::will_apply(std::string_view key, const Version& version) const {
   });
 }
 
-bool RangeLogs::is_outrun() const {
-  return std::ranges::any_of(replicas_, [](const auto& one) {
+bool RangeLogs::has_follower_that(bool (log::Follower::*holds)() const) const {
+  return std::ranges::any_of(replicas_, [holds](const auto& one) {
     const log::Follower* const follower = one.second->log().follower();
-    return follower != nullptr && follower->is_outrun();
+    return follower != nullptr && (follower->*holds)();
   });
 }
 

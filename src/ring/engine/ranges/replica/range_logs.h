@@ -86,9 +86,8 @@ class RangeLogs final : public ReplicaSide, public LocalLogs {
   bool can_catch_up() const;
   /// Returns whether this node leads a range whose leadership it could transfer to another voter.
   bool can_transfer_leadership() const;
-  /// Returns whether some replica cannot catch up, because its leader has repeatedly freed entries
-  /// that the replica still needed. See log::Follower::is_outrun().
-  bool is_outrun() const;
+  /// Returns whether `holds` is true for one of this node's replicas that follow a leader.
+  bool has_follower_that(bool (log::Follower::*holds)() const) const;
   /// Returns a message for the operator that explains why a range cannot get a new log, and so has
   /// no leader. Returns an empty string if no range has that problem.
   std::string obstacle() const;
