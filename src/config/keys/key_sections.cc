@@ -24,7 +24,7 @@ constexpr std::string_view kRoutesNote =
     R"(Each entry is a listener that routes requests among pools, which then need no listener of their own. Routes can be
 nested; see [routes.md](../routes.md), [examples/routes.yml](../../examples/routes.yml) and, for Redis, [these rules](../routes.md#routes-for-redis). The embedded store serves both protocols.
 
-A multi-key `get` stays batched if one pool has all its keys, and is otherwise sent key by key. Routes buffer whole values, and refuse
+Many routes keep [a multi-key `get`](commands.md#multi-key-gets) together. Routes buffer whole values, and refuse
 memcached's keyless commands, such as `flush_all`. Their counters appear in `stats routes` and `kvferry_route_events_total`, by default under the
 entry's name and the key prefix.)";
 

@@ -85,11 +85,26 @@ inline std::string_view failure_line_of(call::Failure failure) {
 inline constexpr std::string_view kNoAnswerLine =
     "-TIMEOUT kvferry: no reply within this route's timeout; the command may have run\r\n";
 
+constexpr bool is_get_or_gets(memcache::Command command) {
+  return command == memcache::Command::Get || command == memcache::Command::Gets;
+}
+
 /// Returns `error`, as EXEC reports it if `ask` is a transaction.
 inline std::string refusal_line(const request::RedisCommandOrBlock& ask, std::string_view error) {
   return std::string(ask.is_block() ? "EXECABORT Transaction discarded because of: " : "")
       .append(error);
 }
+
+class KeyRewrite;
+
+/// How a route serves a memcached get of many keys as one request; see batches/README.md.
+struct BatchRule {
+  RouteChild child{};
+  const KeyRewrite* rewrite = nullptr;  // It gives the keys that the child knows.
+  bool asks_for_misses = false;         // The route looks elsewhere for what the child lacks.
+  std::uint32_t own_flags = 0;      // An item with one of these client flags is no client's value.
+  std::uint32_t gets_to_split = 0;  // See kGetsAfterFailedBatch.
+};
 
 class NativeRoute : public RoutingTarget {
  public:
@@ -120,6 +135,8 @@ class NativeRoute : public RoutingTarget {
   virtual const RouteChild* select(memcache::Command /*command*/, std::string_view /*key*/) const {
     return nullptr;
   }
+  /// Returns null unless the route can serve several keys of `command` as one request.
+  virtual BatchRule* batch_rule(memcache::Command /*command*/) { return nullptr; }
   /// Like select(), for a Redis command. Returns `self`, which stands for this route, if the route
   /// has more to do, and null if no child matches.
   virtual const RouteChild* pick(const redis::Command& /*command*/, std::string_view /*key*/,
@@ -173,6 +190,8 @@ class NativeRoute : public RoutingTarget {
   static void refuse(call::Call& call, const memcache::Request& request, std::string_view line);
 
  private:
+  friend class BatchedGet;
+
   std::string_view find_refusal(const request::RedisCommandOrBlock& ask);
 
   RouteSetup setup_;

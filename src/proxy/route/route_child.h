@@ -17,6 +17,7 @@ struct RouteChild {
   Protocols protocols = Protocols::Memcache;
   /// A route decides itself what the client sees, so it receives quiet requests unchanged.
   bool is_route = false;
+  bool takes_batches = false;  // It is a pool that divides a get of many keys among its servers.
   // These describe the child and all routes below it.
   bool takes_holds = false;  // See ClientOrder::hold().
   bool renames_keys = false;

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "core/base/check.h"
-#include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/script_notes.h"
 #include "proxy/fanout/split_get.h"
+#include "proxy/route/batches/batched_get.h"
 #include "proxy/route/order/route_pacing.h"
 #include "proxy/route/rename/channel_names.h"
 #include "proxy/route/tiers/key_mover.h"
@@ -72,9 +72,7 @@ class RouteTree::Entrance final : public call::Target {
     hold(call);
     if (request.key_count <= 1) [[likely]] {
       tree_.send_one(call, request);
-    } else if (const RouteChild* leaf = tree_.common_leaf(request)) {
-      leaf->target->send(call, request);
-    } else {
+    } else if (!send_batch(tree_.root_, call, request)) {
       fanout::SplitGet::start(tree_.calls_, call, request, std::make_unique<KeyTarget>(tree_));
     }
   }
@@ -114,7 +112,9 @@ class RouteTree::Builder {
   /// `is_redis` is the protocol of the requests that reach `spec`. Each bridge above it flips that.
   RouteChild build(const RouteSpec& spec, bool is_redis) {
     if (spec.kind == RouteKind::Pool) {
-      return {.target = &setup_.pool(spec.pool_name), .protocols = only(is_redis)};
+      return {.target = &setup_.pool(spec.pool_name),
+              .protocols = only(is_redis),
+              .takes_batches = true};
     }
     const RouteResources resources = take_resources(spec, is_redis);
     std::vector<RouteChild> children;
@@ -355,28 +355,6 @@ void RouteTree::list_ways(const redis::Command& command, std::vector<call::Targe
       targets.push_back(target);
     }
   }
-}
-
-/// Returns the pool that would receive the request unchanged, or null if a route has to process it.
-const RouteChild* RouteTree::leaf_of(memcache::Command command, std::string_view key) const {
-  const RouteChild* child = &root_;
-  while (child != nullptr && child->is_route) {
-    child = static_cast<const NativeRoute*>(child->target)->select(command, key);
-  }
-  return child;
-}
-
-/// Returns the result of leaf_of() if it is the same for all keys of `request`, and otherwise null.
-const RouteChild* RouteTree::common_leaf(const memcache::Request& request) const {
-  memcache::KeyWalker keys(request.keys);
-  const RouteChild* first = leaf_of(request.command, keys.next());
-  for (std::uint32_t i = 1; first != nullptr && i < request.key_count; ++i) {
-    const RouteChild* leaf = leaf_of(request.command, keys.next());
-    if (leaf == nullptr || leaf->target != first->target) {
-      return nullptr;
-    }
-  }
-  return first;
 }
 
 }  // namespace kvferry::route

@@ -3,7 +3,7 @@
 //
 //   listener -> RouteTree -> ClientOrder -> PrefixRoute -> FailoverRoute -> pools, the store
 //
-// A multi-key get is forwarded whole if all its keys go to one pool, and is otherwise split by key
+// A multi-key get stays together where it can (batches/), and is otherwise split by key
 // (SplitGet). Redis commands are divided by the routes of their keys (RedisDivider). A tree serves
 // only one of the two protocols.
 //
@@ -121,9 +121,6 @@ class RouteTree final : public RoutingTarget,
   NativeRoute& root() const { return *static_cast<NativeRoute*>(root_.target); }
   bool spans_hubs(std::string_view name, bool is_pattern);
   void send_one(call::Call& call, const memcache::Request& request);
-
-  const RouteChild* leaf_of(memcache::Command command, std::string_view key) const;
-  const RouteChild* common_leaf(const memcache::Request& request) const;
 
   call::CallPool& calls_;
   ClientOrder& order_;

@@ -8,6 +8,7 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "proxy/fanout/redis_parts.h"
+#include "proxy/route/batches/batch_items.h"
 #include "proxy/route/bridge/redis_on_cache.h"
 
 namespace kvferry::route {
@@ -23,10 +24,12 @@ constexpr std::size_t kAnswerBytesKept = std::size_t{4} * 1024;
 
 }  // namespace
 
-/// Splits a Redis command with several keys, because a translated command has only one.
+/// Splits a Redis command with several keys, unless the child takes them as one get.
 void BridgeRoute::serve(call::Call& call, const request::RedisCommandOrBlock& ask) {
   const bool is_translated = !children().front().serves_redis() && !ask.is_block();
-  if (!is_translated || !fanout::RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
+  if (!is_translated ||
+      (children().front().takes_batches && is_cache_batch(ask.command(), ask.request->args)) ||
+      !fanout::RedisParts::start_each_key(calls(), call, *ask.request, *this)) {
     WaitingRoute::serve(call, ask);
   }
 }
@@ -85,13 +88,25 @@ bool BridgeRoute::translate_to_redis(const request::RouteRequest& request,
     translation.failure = kUntranslated;
     return false;
   }
-  command_.compose(op, options_.keeps_flags, translation.has_whole_script);
+  if (request.shown().key_count > 1) {
+    command_.compose_batch(request.shown());
+  } else {
+    command_.compose(op, options_.keeps_flags, translation.has_whole_script);
+  }
   translation.asked.begin_command().assign(command_.words(), {});
   return true;
 }
 
 bool BridgeRoute::translate_to_cache(const request::RouteCommand& command,
                                      Translation& translation) {
+  if (is_cache_batch(command.command(), command.words())) {
+    std::string& line = translation.batch_line.assign("get");
+    for (const std::string_view key : command.words().subspan(1)) {
+      line.append(" ").append(key);
+    }
+    translation.asked.borrow(read_batch(memcache::Command::Get, line.append("\r\n"), words_));
+    return true;
+  }
   if (append_answer_for_impossible_key(command, translation.answer)) {
     translation.failure = {};
     return false;
@@ -152,8 +167,10 @@ void BridgeRoute::answer(RouteRun& run, Translation& translation) {
   run.answer_text(text, code, translation.failure);
   translation.asked.reset();
   translation.answer.clear();
-  if (translation.answer.capacity() > kAnswerBytesKept) {
-    std::string().swap(translation.answer);
+  for (std::string* const buffer : {&translation.answer, &translation.batch_line}) {
+    if (buffer->capacity() > kAnswerBytesKept) {
+      std::string().swap(*buffer);
+    }
   }
   translation.has_whole_script = false;
   translations_.put_back(translation);

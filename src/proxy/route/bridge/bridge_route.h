@@ -11,6 +11,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/clock.h"
 #include "core/base/object_pool.h"
@@ -33,12 +34,19 @@ class BridgeRoute final : public WaitingRoute {
   BridgeRoute(const RouteSetup& setup, const BridgeOptions& options)
       : WaitingRoute(setup), options_(options) {}
 
+  BatchRule* batch_rule(memcache::Command command) override {
+    const RouteChild& child = children().front();
+    return is_get_or_gets(command) && child.takes_batches && !child.serves_memcache() ? &batch_rule_
+                                                                                      : nullptr;
+  }
+
  private:
   /// The translated request, and the reply in the client's protocol.
   struct Translation final : RunNote {
     request::RouteRequest asked;
     std::string answer;
-    call::Failure failure;  // What `answer` reports, if it is an error of kvferry.
+    std::string batch_line;  // `asked` views it if it stands for an MGET.
+    call::Failure failure;   // What `answer` reports, if it is an error of kvferry.
     bool has_whole_script = false;
   };
 
@@ -55,11 +63,14 @@ class BridgeRoute final : public WaitingRoute {
   void answer(RouteRun& run, Translation& translation);
 
   BridgeOptions options_;
+  /// The route takes its own batches, as a pool would.
+  BatchRule batch_rule_{.child = {.target = this}};
   base::ObjectPool<Translation> translations_;
   // Used within translate() only.
   CacheCommand command_;
   std::string line_;
   std::string value_;
+  std::vector<std::string_view> words_;
 };
 
 }  // namespace kvferry::route

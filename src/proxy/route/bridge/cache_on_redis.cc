@@ -7,7 +7,9 @@
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/protocol/memcache/reply_lines.h"
+#include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/script_cache.h"
+#include "core/protocol/resp/reply_cursor.h"
 #include "core/request/redis_type.h"
 
 namespace kvferry::route {
@@ -248,6 +250,14 @@ void CacheCommand::compose(const MemcacheOp& op, bool keeps_flags, bool is_whole
   }
 }
 
+void CacheCommand::compose_batch(const memcache::Request& request) {
+  words_ = {"MGET"};
+  memcache::KeyWalker keys(request.keys);
+  for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
+    words_.push_back(key);
+  }
+}
+
 bool lacks_script(const request::RouteReply& reply) {
   return reply.bytes().starts_with("-NOSCRIPT ");
 }
@@ -301,18 +311,44 @@ void append_flags(const request::RouteRequest& request, const StoredValue* found
   out.append("\r\n");
 }
 
+void append_classic_item(std::string_view key, const MemcacheOp& op, const StoredValue& found,
+                         std::string& out) {
+  out.append("VALUE ").append(key).append(" ");
+  base::append_number(out, found.client_flags);
+  out.append(" ");
+  base::append_number(out, found.value.size());
+  if (op.shows_unique) {
+    out.append(" ");
+    base::append_number(out, found.unique);
+  }
+  out.append("\r\n").append(found.value).append("\r\n");
+}
+
+/// Appends the items in the `reply` to an MGET, or an error line if an element is no value or null.
+void append_items(const memcache::Request& request, const MemcacheOp& op, bool keeps_flags,
+                  std::string_view reply, std::string& out) {
+  out.reserve(reply.size() + (2 * request.keys.size()));
+  resp::ReplyCursor values(reply);
+  std::int64_t count = 0;
+  values.array(count);
+  memcache::KeyWalker keys(request.keys);
+  for (std::string_view key = keys.next(); !key.empty(); key = keys.next()) {
+    if (std::string_view value; !values.null() && values.text(value)) {
+      append_classic_item(key, op, read_stored(value, keeps_flags, op), out);
+    }
+  }
+  if (values.is_over()) {
+    out.append(memcache::kEndLine);
+  } else {
+    out.assign("SERVER_ERROR backend failure\r\n");
+  }
+}
+
 void append_item(const request::RouteRequest& request, const MemcacheOp& op,
                  const StoredValue& found, std::string& out) {
   if (!op.is_meta) {
-    out.append("VALUE ").append(op.key).append(" ");
-    base::append_number(out, found.client_flags);
-    out.append(" ");
-    base::append_number(out, found.value.size());
-    if (op.shows_unique) {
-      out.append(" ");
-      base::append_number(out, found.unique);
-    }
-    out.append("\r\n").append(found.value).append("\r\nEND\r\n");
+    append_classic_item(op.key, op, found, out);
+    out.append(memcache::kEndLine);
     return;
   }
   const bool shows_value = request.find_flag('v').is_found;
@@ -379,7 +415,9 @@ void append_cache_answer(const request::RouteRequest& request, const MemcacheOp&
   const bool is_gone = is_expired(op);
   switch (op.verb) {
     case Verb::Read:
-      if (is_missing && op.is_meta) {
+      if (request.shown().key_count > 1) {
+        append_items(request.shown(), op, keeps_flags, reply.bytes(), out);
+      } else if (is_missing && op.is_meta) {
         append_flags(request, nullptr, out.append("EN"));
       } else if (is_missing) {
         out.append("END\r\n");

@@ -29,6 +29,8 @@ class CacheCommand {
  public:
   /// `is_whole` forces a script to be sent as text, because the backend did not know its SHA1.
   void compose(const MemcacheOp& op, bool keeps_flags, bool is_whole);
+  /// Composes the MGET for a get of several keys.
+  void compose_batch(const memcache::Request& request);
   /// The words are valid until the next compose(), and only while the request behind `op` lives.
   const std::vector<std::string_view>& words() const { return words_; }
 

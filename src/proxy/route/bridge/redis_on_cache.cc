@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <limits>
 #include <utility>
+#include <vector>
 
 #include "core/base/instant.h"
+#include "core/call/wide_get.h"
 #include "core/protocol/memcache/number.h"
 #include "core/protocol/memcache/request.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -14,6 +16,7 @@
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/reply_writer.h"
 #include "core/protocol/resp/words.h"
+#include "proxy/route/batches/batch_items.h"
 #include "proxy/route/bridge/memcache_op.h"
 
 namespace kvferry::route {
@@ -193,6 +196,12 @@ CommandRefusal write_expire(const request::RouteCommand& command, base::WallTime
 
 }  // namespace
 
+bool is_cache_batch(const redis::Command& command, Words words) {
+  return command.id == redis::Id::Mget && words.size() > 2 &&
+         words.size() <= call::kGetWindowKeys + 1 &&
+         std::ranges::all_of(words.subspan(1), is_cache_key);
+}
+
 CommandRefusal write_cache_request(const request::RouteCommand& command, base::WallTime now,
                                    std::string& line, std::string& value) {
   value.clear();
@@ -259,6 +268,23 @@ void append_ttl(const request::RouteCommand& command, const request::RouteReply&
   }
 }
 
+void append_values(Words keys, const request::RouteReply& reply, resp::ReplyWriter& writer) {
+  std::vector<std::string_view> items;
+  if (!find_items(keys, reply.bytes(), items)) {
+    writer.error("ERR kvferry: memcached has failed within its reply");
+    return;
+  }
+  writer.array(keys.size());
+  for (std::string_view item : items) {
+    if (item.empty()) {
+      writer.null();
+    } else {
+      item.remove_suffix(memcache::kValueEndBytes);
+      writer.bulk(item.substr(item.find('\n') + 1));
+    }
+  }
+}
+
 void append_success(const request::RouteCommand& command, const request::RouteReply& reply,
                     resp::ReplyWriter& writer) {
   const ReplyCode code = reply.wire_code();
@@ -266,9 +292,8 @@ void append_success(const request::RouteCommand& command, const request::RouteRe
   switch (kind_of(command)) {
     case CacheVerb::Get:
       if (command.command().id == redis::Id::Mget) {
-        writer.array(1);
-      }
-      if (reply.has_value()) {
+        append_values(command.words().subspan(1), reply, writer);
+      } else if (reply.has_value()) {
         writer.bulk(reply.value());
       } else {
         writer.null();

@@ -3,7 +3,7 @@
 //   SET k v EX 60 NX     add k 0 60 1 v     STORED    +OK
 //   INCRBY k 5           ma k N0 J5 D5 v    VA 1 ...  :5
 //
-// Each command must have one key, so the caller splits multi-key commands first.
+// Each command but an MGET must have one key, so the caller splits multi-key commands first.
 //
 // Source:    docs/reference/routelib.md, "Bridges". memcached protocol.txt; redis.io for the
 // commands. Threads:   These are pure functions.
@@ -23,6 +23,9 @@ struct CommandRefusal {
   std::string error;        // The error text, or empty if the command was translated.
   call::Failure failure{};  // Set unless a Redis server would return the same error.
 };
+
+/// Returns whether `words` are an MGET of several keys that one memcached get can ask for.
+bool is_cache_batch(const redis::Command& command, request::RouteCommand::Words words);
 
 /// Translates `command` into a memcached request line and, if it stores, a value. Both get their
 /// line ends. `now` is needed for expiry times that memcached takes as Unix time.

@@ -25,6 +25,10 @@ class ChunksRoute final : public WaitingRoute, private ChunkJobOwner {
   /// are numbered from `seed`, so all its 64 bits must be random.
   ChunksRoute(const RouteSetup& setup, std::size_t chunk_bytes, std::uint64_t seed);
 
+  BatchRule* batch_rule(memcache::Command command) override {
+    return is_get_or_gets(command) ? &batch_rule_ : nullptr;
+  }
+
  private:
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
   void start(RouteRun& run) override;
@@ -41,6 +45,7 @@ class ChunksRoute final : public WaitingRoute, private ChunkJobOwner {
 
   std::size_t chunk_bytes_;
   std::uint64_t next_id_;
+  BatchRule batch_rule_{.child = children().front(), .own_flags = kChunkedFlag};
   std::map<const RouteRun*, ChunkJob> jobs_;
   std::string spare_answer_;  // A buffer for answer_without_added_flags().
 };

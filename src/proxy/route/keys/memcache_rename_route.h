@@ -17,6 +17,9 @@ class MemcacheRenameRoute final : public WaitingRoute {
       : WaitingRoute(setup), rewrite_(spec) {}
 
   const RouteChild* select(memcache::Command command, std::string_view key) const override;
+  BatchRule* batch_rule(memcache::Command command) override {
+    return is_get_or_gets(command) ? &batch_rule_ : nullptr;
+  }
   void locate(const SoughtKey& key, KeyLocations& locations) const override;
   using RoutingTarget::send;
   void send(call::Call& call, const memcache::Request& request) override;
@@ -26,6 +29,7 @@ class MemcacheRenameRoute final : public WaitingRoute {
   void on_wait_over(RouteRun& run) override;
 
   KeyRewrite rewrite_;
+  BatchRule batch_rule_{.child = children().front(), .rewrite = &rewrite_};
   std::string key_;
   mutable std::string located_key_;  // Used within locate() only.
   std::string spare_reply_;

@@ -163,6 +163,17 @@ call::RedisPinPtr ReplicatingRoute::pin(call::Call& call, const redis::Request& 
                                                                  : std::move(first);
 }
 
+/// A run can serve many keys if its children are pools, and no item decides whose reply it returns.
+BatchRule* ReplicatingRoute::batch_rule(memcache::Command command) {
+  const bool has_fixed_replier =
+      replication_.quorum == Quorum::First ||
+      (replication_.quorum == Quorum::All && !replication_.returns_worst);
+  const bool takes_batch = command == memcache::Command::Get && has_fixed_replier &&
+                           replication_.share.is_whole() &&
+                           std::ranges::all_of(children(), &RouteChild::takes_batches);
+  return takes_batch ? &batch_rule_ : nullptr;
+}
+
 bool ReplicatingRoute::is_copied(const request::RouteRequest& request) const {
   return replication_.share.covers(request.key()) &&
          (!replication_.writes_only || request::may_change(request));

@@ -56,6 +56,7 @@ class ReplicatingRoute : public WaitingRoute {
   call::Explanation explain(const redis::Request& request) final;
   std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
+  BatchRule* batch_rule(memcache::Command command) final;
 
  protected:
   /// These serve the requests that the first child does not lead.
@@ -91,7 +92,8 @@ class ReplicatingRoute : public WaitingRoute {
   Quorum quorum_of(RouteRun& run) const;
 
   Replication replication_;
-  bool has_bridge_;  // A child may refuse even a plain command.
+  bool has_bridge_;                                  // A child may refuse even a plain command.
+  BatchRule batch_rule_{.child = {.target = this}};  // It takes its own batches, as a pool would.
   RedisCopy copy_{replication_.share};
 };
 

@@ -15,8 +15,9 @@ namespace kvferry::route {
 
 namespace {
 
-// A cached miss is the same item as mcrouter's, so that both programs can share a first level.
+// A cached miss is the same item as mcrouter's.
 constexpr std::string_view kCachedMissFlags = "2048";
+static_assert(kCachedMissFlag == 2048);
 constexpr std::string_view kCachedMissValue = "ncache\r\n";
 
 /// The flags of mg that a fetched item can answer.

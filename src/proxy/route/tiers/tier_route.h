@@ -11,6 +11,9 @@
 
 namespace kvferry::route {
 
+/// The client flags of a cached miss. mcrouter uses the same, so both can share a first level.
+inline constexpr std::uint32_t kCachedMissFlag = 2048;
+
 class TierRoute final : public StepRoute {
  public:
   static constexpr std::size_t kFront = 0;
@@ -22,6 +25,9 @@ class TierRoute final : public StepRoute {
   /// `spec` is of the kind WarmUp or Levels. The route serves only the protocol that is given here.
   TierRoute(const RouteSetup& setup, const RouteSpec& spec, bool is_redis);
 
+  BatchRule* batch_rule(memcache::Command command) override {
+    return command == memcache::Command::Get ? &batch_rule_ : nullptr;
+  }
   const FillOptions& options() const { return options_; }
   bool is_warm_up() const { return is_warm_up_; }
   std::uint32_t tier() const { return tier_; }
@@ -48,6 +54,9 @@ class TierRoute final : public StepRoute {
   std::uint64_t cached_misses_ = 0;
   ChildOverlap overlap_;
   call::ClientId mover_client_;
+  BatchRule batch_rule_{.child = children()[kFront],
+                        .asks_for_misses = true,
+                        .own_flags = options_.miss_ttl ? kCachedMissFlag : 0};
 };
 
 }  // namespace kvferry::route

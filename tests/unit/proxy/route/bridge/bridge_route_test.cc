@@ -175,6 +175,14 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
   });
 }
 
+TEST_F(BridgeTest, AnMgetBecomesOneGetForAPoolThatTakesBatches) {
+  BridgeRoute bridge(setup({{.target = &a_, .takes_batches = true}}), {.now = &fixed_now});
+  test::Outcome& values = ask(bridge, "mget a b c");
+  EXPECT_EQ(a_.take(), Texts{"get a b c\r\n"});
+  a_.answer("VALUE a 0 1\r\n1\r\nVALUE c 0 1\r\n3\r\nEND\r\n");
+  EXPECT_EQ(values.bytes, "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n3\r\n");
+}
+
 TEST_F(BridgeTest, CommandsOfSeveralKeysAreAskedKeyByKey) {
   const auto bridge = to_cache();
   test::Outcome& values = ask(*bridge, "mget a b c");
