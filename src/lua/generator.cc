@@ -310,6 +310,22 @@ call::Target* Generator::forwards_to(std::uint32_t handle, const memcache::Reque
              : nullptr;
 }
 
+bool Generator::may_pass(std::uint32_t handle, const request::RouteRequest& request) const {
+  const route::RouteChild& child = handles_[handle].child;
+  return handles_[handle].is_pool() && is_unwatched(handle) &&
+         (request.is_redis() ? child.serves_redis() : child.serves_memcache());
+}
+
+void Generator::pass(Call& call, std::uint32_t handle, request::RouteRequest& request) {
+  call::Target& target = *handles_[handle].child.target;
+  count_active();
+  if (const request::RouteCommand* const command = request.redis()) {
+    forward_.send(call, command->ask(), target);
+  } else {
+    forward_.send(call, request.wire(), target);
+  }
+}
+
 ForwardTarget Generator::forward_target(const memcache::Request& request) {
   const ScriptSlot::Plain plain =
       slots_.free().empty() ? ScriptSlot::Plain{} : slots_.free().back()->plain();

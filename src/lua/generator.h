@@ -100,6 +100,11 @@ class Generator final : public Hookable {
   /// Reports that a request, or the slot that it has left behind, no longer needs this generator.
   void on_inactive();
 
+  /// Returns whether `request` may go to `handle` without a slot that waits for its reply.
+  bool may_pass(std::uint32_t handle, const request::RouteRequest& request) const;
+  /// Sends `request` to `handle` on the client's own call.
+  void pass(call::Call& call, std::uint32_t handle, request::RouteRequest& request);
+
   WorkerState& state() { return state_; }
   const std::string& name() const { return name_; }
   std::uint32_t objects_max() const { return objects_max_; }

@@ -8,7 +8,6 @@
 //
 // A slot is one instance of a script's route function, and rctx is the script's object for it.
 //
-// Source:    the dump format of Lua 5.4 (ldump.c, lundump.c): header, then the function.
 // Threads:   one worker.
 #pragma once
 
@@ -21,6 +20,7 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/request/redis_command_or_block.h"
+#include "lua/function_dump.h"
 #include "lua/script_stats.h"
 #include "lua/stack.h"
 
@@ -33,12 +33,11 @@ enum class PlainKind : std::uint8_t { None, Forward, Text };
 class PlainShapes {
  public:
   explicit PlainShapes(lua_State* lua);
-  /// Classifies the function at `index`.
-  PlainKind recognise(lua_State* lua, int index) const;
+  PlainKind recognise(const FunctionDump& function) const;
 
  private:
-  std::vector<std::string> forwards_;  // Code and constants of the functions that forward.
-  std::string text_code_;              // Code of those that return a constant.
+  std::vector<FunctionDump> forwards_;
+  std::string text_code_;  // The code of the functions that return a constant.
 };
 
 /// PlainForward receives the reply to a forwarded request before the client's session does. It

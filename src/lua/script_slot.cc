@@ -113,10 +113,17 @@ int ScriptSlot::build_protected(lua_State* lua) {
   if (lua_isfunction(lua, -1) == 0) {
     return raise(lua, "function generator didn't return a function");
   }
-  slot.plain_kind_ = slot.state_.shapes().recognise(lua, -1);
+  slot.read_route_function(lua);
   lua_setiuservalue(lua, context, kFunctionValue);
   slot.prepare_thread();
   return 0;
+}
+
+/// Reads the function at the top of the stack.
+void ScriptSlot::read_route_function(lua_State* lua) {
+  FunctionDump function = read_function(lua, -1);
+  plain_kind_ = state_.shapes().recognise(function);
+  tail_call_lines_ = std::move(function.tail_call_lines);
 }
 
 /// Creates this slot's userdata and its coroutine, anchors it in the generator, and pushes it.
@@ -165,6 +172,14 @@ void ScriptSlot::prefetch() const {
   base::prefetch(stack_, kStackBytesFetched);
   base::prefetch(function_);
   base::prefetch(&own_request_, kRequestBytesFetched);
+  if (has_made_objects_) {
+    for (const RequestBox* const box : made_requests_) {
+      base::prefetch(box, sizeof(RequestBox));
+    }
+    for (const ReplyBox* const box : made_replies_) {
+      base::prefetch(box, sizeof(ReplyBox));
+    }
+  }
 }
 
 ScriptSlot::Plain ScriptSlot::plain() const {

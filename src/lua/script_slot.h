@@ -110,8 +110,12 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   }
 
   /// What a yielding coroutine waits for. This decides the values that resume it.
-  enum class Waiting : std::uint8_t { None, Handle, Count, Sleep, Local };
+  enum class Waiting : std::uint8_t { None, Handle, Count, Sleep, Local, Passing };
   void set_waiting(Waiting waiting) { waiting_ = waiting; }
+  /// For enqueue_and_wait() with three arguments. Returns true if that call is the route function's
+  /// last act, and the slot has nothing to do for the reply. The binding must then return nothing.
+  /// The client's call goes to `handle` once the function has returned, and the slot is free.
+  bool passes_on(lua_State* lua, std::uint32_t handle, request::RouteRequest& request);
   /// Returns the handle that mcp.internal uses.
   std::uint32_t local_handle() const { return context_.handle_count() - 1; }
   /// Pushes the reply of mcp.internal as a separate object, and frees the handle for the next call.
@@ -129,11 +133,14 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   void start();
 
   static int build_protected(lua_State* lua);
+  void read_route_function(lua_State* lua);
   void make_context(lua_State* lua);
   lua_State* make_thread(lua_State* lua);
   void prepare_thread();
   void resume(int arguments);
   void fail(bool is_used_up);
+  bool is_in_tail_call(lua_State* lua) const;
+  void pass_on();
   void finish();
   void finish_redis(const request::RouteReply* reply);
   void answer_with(const request::RouteReply& reply);
@@ -190,6 +197,9 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   std::size_t reply_bytes_ = 0;
   std::uint32_t busy_children_ = 0;    // The sub-functions that have not settled.
   std::uint32_t arrival_ = kNoHandle;  // Its reply may still be borrowed.
+  // These are set for Waiting::Passing. The request is queued, which keeps it alive.
+  request::RouteRequest* passed_request_ = nullptr;
+  std::uint32_t passed_handle_ = 0;
   Waiting waiting_ = Waiting::None;
   PlainKind plain_kind_ = PlainKind::None;
   bool is_busy_ = false;         // From send() until the root frees its tree.
@@ -199,6 +209,7 @@ class ScriptSlot final : public route::RoutingTarget, private route::ContextHost
   bool has_callbacks_ = false;
   bool has_made_objects_ = false;
   bool has_children_ = false;
+  std::vector<int> tail_call_lines_;  // See FunctionDump.
   request::RouteRequest own_request_;
   /// The class of the response at kResultPlace that this sub-function has returned, or None.
   request::ResultClass result_class_ = request::ResultClass::None;

@@ -1,4 +1,5 @@
 // Runs one request in a slot: its start, its waits, its reply and its end.
+#include <algorithm>
 #include <utility>
 
 #include "core/base/check.h"
@@ -90,10 +91,10 @@ void ScriptSlot::resume(int arguments) {
     is_used_up = run.is_used_up();
   }
   if (status == LUA_OK) {
-    finish();
+    waiting_ == Waiting::Passing ? pass_on() : finish();
   } else if (status != LUA_YIELD) {
     fail(is_used_up);
-  } else if (waiting_ == Waiting::None) {
+  } else if (waiting_ == Waiting::None || waiting_ == Waiting::Passing) {
     // The script itself yielded, and no event would ever resume it.
     lua_pushliteral(thread_, "attempt to yield from a route function");
     fail(is_used_up);
@@ -130,6 +131,7 @@ void ScriptSlot::on_wait_over(bool has_timed_out) {
       arguments = 1;
       break;
     case Waiting::None:
+    case Waiting::Passing:
       KVF_CHECK(false);
       break;
   }
@@ -222,6 +224,53 @@ void ScriptSlot::fail(bool is_used_up) {
   } else {
     answer_unusable(kScriptFailureLine);
   }
+  end();
+}
+
+bool ScriptSlot::passes_on(lua_State* lua, std::uint32_t handle, request::RouteRequest& request) {
+  if (tail_call_lines_.empty() || !is_counted || parent_ != nullptr || has_callback_[handle] ||
+      !context_.is_unused() || request.is_redis() != request_->is_redis()) {
+    return false;
+  }
+  // The session and the backend's link both expect the reply to the call's command.
+  const request::RouteCommand* const command = request.redis();
+  const bool fits_call = command != nullptr
+                             ? command->command().id == call_->redis_command
+                             : request.command() == call_->command &&
+                                   request.shown().key_count == 1 && request.is_consistent();
+  if (!fits_call || !generator_.may_pass(handle, request) || !is_in_tail_call(lua)) {
+    return false;
+  }
+  enqueue(lua, handle, request);
+  waiting_ = Waiting::Passing;
+  passed_handle_ = handle;
+  passed_request_ = &request;
+  return true;
+}
+
+/// Returns whether the running binding's caller is the route function, at the bottom of the
+/// coroutine and on a line with a tail call.
+bool ScriptSlot::is_in_tail_call(lua_State* lua) const {
+  lua_Debug caller;
+  if (lua_getstack(lua, 2, &caller) != 0 || lua_getstack(lua, 1, &caller) == 0) {
+    return false;
+  }
+  lua_getinfo(lua, "lf", &caller);
+  const bool is_route_function = lua_topointer(lua, -1) == function_;
+  lua_pop(lua, 1);
+  return is_route_function && std::ranges::contains(tail_call_lines_, caller.currentline);
+}
+
+void ScriptSlot::pass_on() {
+  waiting_ = Waiting::None;
+  Call& call = *std::exchange(call_, nullptr);
+  call.origin.is_routed = true;
+  if (request::RouteCommand* const command = passed_request_->redis()) {
+    command->set_session(context_.session());
+  } else {
+    call.quiet = request_->quietness();
+  }
+  generator_.pass(call, passed_handle_, *passed_request_);
   end();
 }
 

@@ -147,11 +147,15 @@ bool RouteRequest::assign(std::string_view line, std::string_view value) {
   if (!parse_line(line, buffer, head)) {
     return false;
   }
-  own_bytes_.assign(line);
-  own_bytes_.append(value);
-  show(head, own_bytes_);
+  const std::size_t size = line.size() + value.size();
+  place_ = size <= near_bytes_.size() ? Place::Near : Place::Own;
+  if (place_ == Place::Near) {
+    std::ranges::copy(value, std::ranges::copy(line, near_bytes_.begin()).out);
+  } else {
+    own_bytes_.assign(line).append(value);
+  }
+  show(head, {bytes(), size});
   was_noreply_ = request_.noreply;
-  place_ = Place::Own;
   return true;
 }
 

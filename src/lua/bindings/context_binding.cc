@@ -184,6 +184,9 @@ int enqueue_and_wait(lua_State* lua) {
   const std::optional<base::Micros> timeout = check_timeout(lua, 4);
   check_can_wait(lua, slot, "wait: cannot call while already in wait mode");
   check_once(lua, slot, request, handle);
+  if (lua_gettop(lua) == 3 && !runs_once(&request) && slot.passes_on(lua, handle, request)) {
+    return 0;
+  }
   slot.enqueue(lua, handle, request);
   return wait_on_handle(lua, slot, handle, timeout);
 }

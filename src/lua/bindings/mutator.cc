@@ -35,6 +35,11 @@ void Mutator::finish() {
   std::size_t count = 0;
   for (const MutateStep& step : steps_) {
     count = std::max<std::size_t>(count, step.argument);
+    if (step.argument != 0 || line_steps_.empty() || line_steps_.back().argument != 0) {
+      line_steps_.push_back(step);
+    } else if (std::string& text = line_steps_.back().text; !step.text.empty()) {
+      text.append(text.empty() ? "" : " ").append(step.text);
+    }
   }
   arguments_.resize(count);
 }
@@ -61,7 +66,7 @@ MutateResult Mutator::compose() {
   line_.clear();
   value_ = {};
   is_too_long_ = false;
-  for (const MutateStep& step : steps_) {
+  for (const MutateStep& step : line_steps_) {
     if (!run(step)) {
       return MutateResult::Unusable;
     }

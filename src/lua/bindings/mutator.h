@@ -127,6 +127,7 @@ class Mutator {
   std::optional<std::string_view> redis_word(const MutateStep& step) const;
 
   std::vector<MutateStep> steps_;
+  std::vector<MutateStep> line_steps_;  // The same, with each run of fixed words as one step.
   std::vector<MutateArgument> arguments_;
   std::string line_;
   std::string_view value_;  // With its line end.

@@ -145,6 +145,7 @@ class Context final : public call::ReplySink {
   bool end();
   /// Makes all handles idle. The request must have ended and settled.
   void reset();
+  bool is_unused() const { return used_ == 0; }
   std::uint32_t inflight() const { return inflight_; }
   /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
   void require_primary() { origin_.needs_primary = true; }

@@ -73,7 +73,7 @@ end)");
 };
 
 TEST_F(HeapTest, AFrozenPoolsFunctionIsRefusedWhileAnotherOneGrows) {
-  ASSERT_TRUE(load("return rctx:enqueue_and_wait(req, h)"));
+  ASSERT_TRUE(load("return (rctx:enqueue_and_wait(req, h))"));
   const int refused = send(10'000, kRefusal);
   EXPECT_GT(refused, 3000);
   EXPECT_LT(refused, 8000) << "the function may use a good part of the memory";

@@ -15,7 +15,7 @@ class PlainShapesTest : public testing::Test {
     lua_State* lua = state_.lua;
     lua_settop(lua, 0);
     EXPECT_EQ(luaL_dostring(lua, code.c_str()), 0) << lua_tostring(lua, -1);
-    return shapes_.recognise(lua, -1);
+    return shapes_.recognise(read_function(lua, -1));
   }
 
   PlainState state_;

@@ -86,7 +86,7 @@ TEST_F(ScriptSlotTest, SendsAnotherClientsRequestAlthoughThatHasEnded) {
       return rctx:wait_handle(b)
     end
     other = req
-    return rctx:enqueue_and_wait(req, a))");
+    return (rctx:enqueue_and_wait(req, a)))");
   rig_.send("mg first\r\n");
   const test::Outcome& second = rig_.send("mg second\r\n");
   a_.answer("HD\r\n");

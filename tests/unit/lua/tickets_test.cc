@@ -152,7 +152,7 @@ TEST_F(TicketsTest, ObjectsOfARequestUnderWayServeOthers) {
   load(R"(
     if req:key() == "read" then return kept:key() .. "\r\n" end
     kept = req
-    return rctx:enqueue_and_wait(req, h))");
+    return (rctx:enqueue_and_wait(req, h)))");
   rig_.pools["a"].answer_at_once.clear();
   const test::Outcome& first = rig_.send("mg first\r\n");
   EXPECT_EQ(rig_.send("mg read\r\n").bytes, "first\r\n");

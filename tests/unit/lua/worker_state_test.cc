@@ -73,7 +73,7 @@ TEST_F(WorkerStateTest, ASlotIsBusyUntilItsLastSubRequestHasEnded) {
 
 TEST_F(WorkerStateTest, TheSlotsAndGarbageOfABurstGoWhileItIsIdle) {
   constexpr int kBurst = 1000;
-  load(route("local text = string.rep('x', 10000) return rctx:enqueue_and_wait(req, a)"));
+  load(route("local text = string.rep('x', 10000) return (rctx:enqueue_and_wait(req, a))"));
   for (int i = 0; i < kBurst; ++i) {
     rig_.send("mg key v\r\n");
   }
