@@ -5,7 +5,8 @@
 // are short of CPU time, small packets cost them more than a wait does, although no backend has a
 // queue. When few clients each wait for their reply, a wait leaves the backends without work,
 // although they have a queue after it. A load with a fixed rate gains nothing from either trial,
-// and so they become rare.
+// and so they become rare. A verdict holds only for the load that it was measured with, so a wait
+// never meets a new load for more than a few windows without a trial.
 //
 // Threads: that of the loop.
 #pragma once
@@ -43,10 +44,12 @@ class WaitTrial {
   std::optional<base::Micros> interval() const noexcept { return interval_; }
 
  private:
+  void forget_verdicts() noexcept;
   void judge(double rate, base::SteadyTime now) noexcept;
 
   Sample last_;
   double plain_rate_ = 0;  // Work per second without a trial: a moving average.
+  double tried_rate_ = 0;  // The same, when the last trial began.
   double gain_ = 0;        // Of the running trial, in windows' worth of work.
   int busy_windows_ = 0;   // In a row, since the last trial.
   std::optional<base::Micros> interval_;

@@ -162,6 +162,7 @@ class McpLink final : public backend::DialerOwner, public call::ReplySource {
   net::Task start_task_;
   net::Task resume_task_;
   McpHealth health_;
+  net::QueueGauge gauge_;
   base::SteadyTime quiet_since_{};  // The start of the silence while replies are due.
   std::uint64_t replies_asked_ = 0;
   std::uint32_t inflight_ = 0;

@@ -80,6 +80,7 @@ void McpLink::on_data(std::string_view bytes) {
 /// Delivers the unconsumed input and `bytes`. Without bytes, it continues after a pause.
 void McpLink::take(std::string_view bytes) {
   const bool is_open = dialer_.feed(bytes, [this](std::string_view view) { return deliver(view); });
+  gauge_.report(loop_.batcher(), loop_.now());
   if (bytes.empty() && is_open && !is_paused_) {
     dialer_.stream().resume_reading();
   }
@@ -184,6 +185,7 @@ bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint
   if (!chunk.is_last) {
     return pass_on(call, part);
   }
+  gauge_.note_reply(loop_.now() - call.origin.started);
   finish_replies(call, replies);
   const auto failure = failure_behind(call, chunk.code, rest);
   if (!failure && !is_last) {

@@ -59,7 +59,25 @@ TEST_F(WaitTrialTest, ALoopStopsWaitingWhileThatRaisesThroughput) {
 TEST_F(WaitTrialTest, ALoopKeepsAWaitThatCostsNoThroughput) {
   Load load{.plain = 500, .waiting = 500, .cpu_time = base::Millis(4), .has_queue = true};
   run(load, 1000);
-  EXPECT_GT(run(load, 10000), 9890);
+  EXPECT_GT(run(load, 10000), 9790) << "a trial of ten windows every five seconds";
+}
+
+TEST_F(WaitTrialTest, ALoopDropsAWaitThatCostsALittleThroughput) {
+  EXPECT_LT(
+      run({.plain = 535, .waiting = 500, .cpu_time = base::Millis(4), .has_queue = true}, 1000),
+      50);
+}
+
+TEST_F(WaitTrialTest, ANewLoadGetsATrialAtOnce) {
+  const Load harmless{.plain = 500, .waiting = 500, .cpu_time = base::Millis(4), .has_queue = true};
+  Load slowed = harmless;
+  slowed.plain = 700;
+  run(harmless, 1000);
+  totals_.time += base::Seconds(1);
+  EXPECT_LT(run(slowed, 60), 8) << "after an idle time";
+  run(harmless, 1000);
+  slowed.waiting = 200;
+  EXPECT_LT(run(slowed, 60), 8) << "at another rate";
 }
 
 TEST_F(WaitTrialTest, WaitingEndsWhenTheLoadFalls) {
