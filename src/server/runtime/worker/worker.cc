@@ -10,6 +10,7 @@
 
 #include "core/base/cpu_time.h"
 #include "core/base/object_pool.h"
+#include "server/runtime/worker/own_heap.h"
 #include "server/runtime/worker/worker_drain.h"
 #include "server/runtime/worker/worker_listeners.h"
 #include "server/runtime/worker/worker_targets.h"
@@ -180,6 +181,7 @@ void Worker::run_maintenance() {
   state_->targets.run_maintenance();
   base::trim_object_pools();
   state_->calls.trim();
+  shrink_own_heap();
   loop_->timers().arm(state_->house_timer, loop_->now() + kHouseKeeping);
 }
 
