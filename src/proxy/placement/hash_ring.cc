@@ -1,8 +1,11 @@
 #include "proxy/placement/hash_ring.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
+#include <climits>
 #include <limits>
+#include <numeric>
 #include <utility>
 
 namespace kvferry::placement {
@@ -13,13 +16,33 @@ constexpr double kCircle = 4294967296.0;
 // With more slices the table outgrows the CPU caches, and scanning a few points is cheaper.
 constexpr int kSliceBitsMax = 18;
 
+/// Points with equal values keep their order. This radix sort takes a fraction of the time of
+/// std::stable_sort, and a reload sorts 160 points for each server several times.
+void sort_by_value(std::vector<HashRing::Point>& points) {
+  std::vector<HashRing::Point> sorted(points.size());
+  for (int shift = 0; shift < std::numeric_limits<std::uint32_t>::digits; shift += CHAR_BIT) {
+    const auto digit_of = [shift](const HashRing::Point& point) {
+      return static_cast<std::uint8_t>(point.value >> shift);
+    };
+    std::array<std::size_t, std::size_t{1} << CHAR_BIT> next{};
+    for (const HashRing::Point& point : points) {
+      ++next.at(digit_of(point));
+    }
+    std::exclusive_scan(next.begin(), next.end(), next.begin(), std::size_t{0});
+    for (const HashRing::Point& point : points) {
+      sorted[next.at(digit_of(point))++] = point;
+    }
+    points.swap(sorted);
+  }
+}
+
 }  // namespace
 
 HashRing::HashRing(std::vector<Point> points) : points_(std::move(points)) {
   if (points_.empty()) {
     return;
   }
-  std::ranges::stable_sort(points_, {}, &Point::value);
+  sort_by_value(points_);
 
   const int slice_bits = std::min(std::bit_width(points_.size() * 2), kSliceBitsMax);
   shift_ = 32 - slice_bits;
