@@ -1,8 +1,13 @@
 #include "config/document.h"
 
+#include <algorithm>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <ranges>
+#include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "config/keys/key_sections.h"
 #include "config/keys/key_table.h"
@@ -310,47 +315,78 @@ std::string route_kinds_table() {
   return out;
 }
 
-std::string_view handling_word(route::Handling handling) {
-  switch (handling) {
-    case route::Handling::Pass:
-      return "pass";
-    case route::Handling::First:
-      return "first";
-    case route::Handling::Rewrite:
-      return "rewrite";
-    case route::Handling::Absent:
-      return "";
-    case route::Handling::Refuse:
-      break;
+/// A row of a table that holds for several routes.
+struct SharedRow {
+  std::string routes;
+  std::string cells;
+};
+
+/// Adds `route` to the row from `first` on that has `cells`, or appends such a row.
+void add_route(std::vector<SharedRow>& rows, std::size_t first, const std::string& route,
+               const std::string& cells) {
+  const std::span<SharedRow> open = std::span(rows).subspan(first);
+  if (const auto same = std::ranges::find(open, cells, &SharedRow::cells); same != open.end()) {
+    same->routes.append(", ").append(route);
+  } else {
+    rows.push_back({route, cells});
   }
-  return "**refuse**";
+}
+
+std::string table_body(std::span<const SharedRow> rows) {
+  std::string out;
+  for (const auto& [routes, cells] : rows) {
+    out += fmt::format("| {} {}", routes, cells);
+  }
+  return out;
+}
+
+std::string trait_cells(const route::RouteRow& route) {
+  std::string cells = "|";
+  for (const route::Handling handling :
+       {route::Handling::Refuse, route::Handling::First, route::Handling::Rewrite}) {
+    std::vector<std::string_view> titles;
+    for (const auto& [letter, column] : std::views::zip(route.handlings, route::trait_columns())) {
+      if (route::Handling{letter} == handling) {
+        titles.push_back(column.title);
+      }
+    }
+    cells += fmt::format(" {} |", fmt::join(titles, ", "));
+  }
+  return cells + "\n";
+}
+
+std::string route_arguments_table() {
+  std::vector<SharedRow> rows;
+  for (const KeySection& section : key_sections()) {
+    for (const KeyInfo* const key : section.keys) {
+      if (section.is_route) {
+        add_route(rows, 0, fmt::format("`{}`", section.title), row(*key));
+      }
+    }
+  }
+  return "\n| routes | argument | type | default | meaning |\n|---|---|---|---|---|\n" +
+         table_body(rows);
 }
 
 std::string route_traits_tables() {
   std::string out =
       "\nSome requests depend on more than the keys that they name. These are their traits:\n"
       "\n| trait | requests |\n|---|---|\n";
-  std::string head = "| route |";
-  std::string rule = "|---|";
   for (const route::TraitColumn& column : route::trait_columns()) {
     out += fmt::format("| {} | {} |\n", column.title, column.commands);
-    head += fmt::format(" {} |", column.title);
-    rule += "---|";
   }
-  out += fmt::format(
-      "\nA route passes such a request on like any other, sends it only to its first child, "
-      "[rewrites it](commands.md#through-routes), or refuses it before it runs.\nThe first row "
-      "that "
-      "describes a route applies.\n\n{}\n{}\n",
-      head, rule);
+  out +=
+      "\nA route refuses such a request before it runs, sends it only to its first child, or "
+      "[rewrites it](commands.md#through-routes). It passes the other traits on.\nThe first row "
+      "that describes a route applies.\n\n"
+      "| routes | refused | first child only | rewritten |\n|---|---|---|---|\n";
+  std::vector<SharedRow> rows;
   for (const route::RouteRow& row : route::route_rows()) {
-    out += fmt::format("| `{}`{}{} |", row.name, row.condition.empty() ? "" : " ", row.condition);
-    for (const char letter : row.handlings) {
-      out += fmt::format(" {} |", handling_word(route::Handling{letter}));
-    }
-    out += "\n";
+    add_route(rows, rows.empty() ? 0 : rows.size() - 1,
+              fmt::format("`{}`{}{}", row.name, row.condition.empty() ? "" : " ", row.condition),
+              trait_cells(row));
   }
-  return out;
+  return out + table_body(rows);
 }
 
 }  // namespace
@@ -362,13 +398,11 @@ std::string configuration_document() {
     if (!section.is_route) {
       out += fmt::format("\n## {}\n\nThese settings go {}.{}{}\n\n{}", section.title, section.place,
                          section.note.empty() ? "" : " ", section.note, kTableHead);
+      for (const KeyInfo* const key : section.keys) {
+        out += row(*key);
+      }
     } else if (!std::exchange(has_route_table, true)) {
-      out += route_kinds_table();
-      out += route_traits_tables();
-      out += "\n| route | argument | type | default | meaning |\n|---|---|---|---|---|\n";
-    }
-    for (const KeyInfo* const key : section.keys) {
-      out += section.is_route ? fmt::format("| `{}` {}", section.title, row(*key)) : row(*key);
+      out += route_kinds_table() + route_traits_tables() + route_arguments_table();
     }
   }
   out += kErrors;

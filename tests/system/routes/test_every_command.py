@@ -79,10 +79,14 @@ def stage(io, tmp_path_factory):
         yield stage
 
 
+def first_cells(table: str) -> str:
+    return "\n".join(re.findall(r"^\| [^|]*", table, re.MULTILINE))
+
+
 def test_each_route_has_a_row_and_is_tested_here():
-    _, kinds, _, rows, _ = re.split(r"\| route \| what it does|\| trait \||\| route \| chance|\| route \| argument",
+    _, kinds, _, rows, _ = re.split(r"\| route \| what it does|\| trait \||\| routes \| refused|\| routes \| argument",
                                     run("config", "keys").stdout)
-    names, with_row = (set(re.findall(r"^\| `(\w+)`", table, re.MULTILINE)) for table in (kinds, rows))
+    names, with_row = (set(re.findall(r"(?:^\| |, )`(\w+)`", first_cells(table), re.MULTILINE)) for table in (kinds, rows))
     assert names == with_row - {"map"} | {"prefixes"}, "add a row to route_table.cc"
     assert names == {*KINDS["memcache"], *WITHOUT_SERVERS, "allasync", "regions"}
 
