@@ -100,7 +100,7 @@ spec:
             matchLabels: {app: kvferry}
       containers:
         - name: kvferry
-          image: kvferry:0.8.0
+          image: kvferry:0.9.0
           args: [-c, /config/kvferry.yml, --workers, "2"]
           env:
             - {name: KVFERRY_DUAL_STACK, value: "1"}  # The listeners on 0.0.0.0 accept IPv6 too.

@@ -41,7 +41,7 @@ spec:
       # With restartPolicy: Always, kvferry starts before the application and stops after it, so it needs no shutdown_delay.
       initContainers:
         - name: kvferry
-          image: kvferry:0.8.0
+          image: kvferry:0.9.0
           restartPolicy: Always
           args: [-c, /config/kvferry.yml]
           env:
