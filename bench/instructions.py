@@ -45,6 +45,7 @@ function mcp_config_routes(pool)
   mcp.attach(mcp.CMD_ANY_STORAGE, generator)
 end
 """
+LUA_CHOICE = LUA_ROUTE.replace("return rctx:", 'if req:key() == "closed" then return "END\\r\\n" end\n    return rctx:')
 
 
 class Batch(NamedTuple):
@@ -105,8 +106,8 @@ class Setup:
     def durable(self) -> int:
         return self._serve(durable_pool(self._folder / "data"))
 
-    def lua(self) -> int:
-        return self._watch(ScriptedKvferry(self._folder, LUA_ROUTE % self._keep(Memcached(self._folder)).port, "epoll"))
+    def lua(self, script: str = LUA_ROUTE) -> int:
+        return self._watch(ScriptedKvferry(self._folder, script % self._keep(Memcached(self._folder)).port, "epoll"))
 
     def route(self) -> int:
         server = self._keep(Memcached(self._folder))
@@ -141,6 +142,7 @@ SCENARIOS = {
     "store": Scenario(Setup.store, MEMCACHE | REDIS),
     "durable": Scenario(Setup.durable, REDIS, 20),
     "lua": Scenario(Setup.lua, MEMCACHE),
+    "lua-choice": Scenario(lambda setup: setup.lua(LUA_CHOICE), MEMCACHE),
     "route": Scenario(Setup.route, NOREPLY),
     "mcrouter": Scenario(Setup.mcrouter, NOREPLY),
     "ring": Scenario(Setup.ring, REDIS),
