@@ -19,6 +19,7 @@
 
 #include "core/base/object_pool.h"
 #include "core/net/loop.h"
+#include "core/request/route_request.h"
 #include "lua/hookable.h"
 #include "lua/plain_function.h"
 #include "lua/stack.h"

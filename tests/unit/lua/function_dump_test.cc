@@ -98,8 +98,8 @@ TEST(TailCall, KeepsTheSlotIfTheFunctionCouldStillSeeTheReply) {
         "rctx:handle_set_cb(a, function() end)\n return rctx:enqueue_and_wait(req, a)",
         "return rctx:enqueue_and_wait(mcp.request('mg k v\\r\\n'), a)",
         "return select(2, pcall(function() return rctx:enqueue_and_wait(req, a) end))",
-        "if type(req) == 'table' then\n return rctx:enqueue_and_wait(req[1], a)\n end\n"
-        "return (route({req}))"}) {
+        R"(if type(req) == 'table' then return rctx:enqueue_and_wait(req[1], a) end
+           return (route({req})))"}) {
     WorkerRig rig;
     load(rig, body);
     const test::Outcome& first = rig.send("get k\r\n");
