@@ -3,6 +3,7 @@
 import hashlib
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -92,6 +93,61 @@ def test_a_pop_through_another_proxy_does_not_overtake_the_push_that_woke_it(kvf
         popped.set()
         assert not any(producer.receive_reply().startswith(b"-") for _ in push)
         assert "jobs" not in wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+@pytest.mark.parametrize("add", [
+    ["XADD s * f %s"], ["MULTI", "XADD other * f v", "XADD s MAXLEN 99 * f %s", "EXEC"]], ids=["alone", "transaction"])
+@pytest.mark.parametrize("is_new", [False, True])
+def test_a_stream_entry_waits_for_the_one_that_another_proxy_has_added_before(kvferry, redis_route, redis_wire, add, is_new):
+    routed, is_held, is_added = redis_route(ALLSYNC), threading.Event(), threading.Event()
+    if not is_new:
+        routed.client.value("XADD", "s", "*", "f", "first")
+    second = routed.servers["b"]
+
+    def delay():
+        is_held.set()
+        is_added.wait(10)
+
+    with Relay(second, b"late", delay, 1) as relay:
+        other = kvferry(routed.config(ALLSYNC).replace(second.address + ":", "127.0.0.1:%d:" % relay.port))
+        producer = redis_wire(other.port())
+        send_all(producer, "XADD s * f late")
+        assert is_held.wait(10)
+        asked = sum(redis_route_files.calls_of(second, name) for name in ("xadd", "xinfo|stream"))
+        send_all(routed.client, *(each.replace("%s", "next") for each in add))
+        wait_for(lambda: sum(redis_route_files.calls_of(second, name) for name in ("xadd", "xinfo|stream")) > asked, 10,
+                 "the second child is asked")
+        is_added.set()
+        assert not any(client.receive_reply().startswith(b"-") for client in [producer, *[routed.client] * len(add)])
+        entries = wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]
+        assert [fields[1] for _, fields in entries][-2:] == [b"late", b"next"]
+
+
+def test_concurrent_producers_and_consumers_leave_equal_streams(kvferry, redis_route, redis_wire):
+    routed = redis_route(ALLSYNC)
+    ports = [routed.port, kvferry(routed.config(ALLSYNC)).port()]
+    routed.client.value("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+
+    def work(number: int):
+        client = redis_wire(ports[number % 2])
+        for _ in range(20):
+            pipeline(client, *["XADD s * f v"] * 5, "XREADGROUP GROUP g one COUNT 2 NOACK STREAMS s >")
+
+    with ThreadPoolExecutor(6) as clients:
+        list(clients.map(work, range(6)))
+    assert len(wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]) == 600
+
+
+def test_a_stream_entry_waits_only_once_for_a_child_that_lacks_the_earlier_ones(redis_route):
+    routed = redis_route(ALLSYNC)
+    routed.direct("b").value("XADD", "behind", "1-1", "f", "v")
+    for key in ("absent", "behind"):
+        routed.direct("a").value("XADD", key, "2-1", "f", "v")
+        routed.client.value("XADD", key, "*", "f", "v")
+        polls = redis_route_files.calls_of(routed.servers["b"], "xinfo|stream")
+        added = routed.client.value("XADD", key, "*", "f", "v")
+        assert redis_route_files.calls_of(routed.servers["b"], "xinfo|stream") == polls + 1
+        assert routed.direct("b").value("XREVRANGE", key, "+", "-", "COUNT", 1)[0][0] == added
 
 
 def test_pipelined_pushes_keep_their_order_and_do_not_run_without_the_second_child(redis_route):

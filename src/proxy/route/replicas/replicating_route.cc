@@ -297,7 +297,9 @@ void ReplicatingRoute::send_redis(RouteRun& run, const request::RouteCommand& co
   if ((traits & kCrossingTraits) != 0) {
     run.hold_until_settled();
   } else if (is_special || is_push) {
-    const bool is_alike = !command.is_block() && run.mark == 0 && !has_later_holders() &&
+    // Each of a pipeline's stream entries would poll for the one before it.
+    const bool polls = replication_.quorum == Quorum::All && adds_stream_entry(command.ask());
+    const bool is_alike = !command.is_block() && run.mark == 0 && !has_later_holders() && !polls &&
                           !(is_push && children().front().takes_holds);
     run.hold(is_alike ? Followers::Alike : Followers::None);
   }
@@ -412,7 +414,27 @@ void ReplicatingRoute::send_effect(RouteRun& run) {
     enqueue_others(run, effect);
   }
   run.context().reply(0).keep();  // A child may reuse the buffer that the reply lies in.
+  if (has_effect && replication_.quorum == Quorum::All && effect.is_redis() &&
+      adds_stream_entry(effect.redis()->ask())) {
+    send_in_stream_order(run);
+  }
   confirm(run);
+}
+
+/// Sends the queued effect. Only a route that waits for all children lets it wait, because the
+/// client's later requests must wait too.
+void ReplicatingRoute::send_in_stream_order(RouteRun& run) {
+  run.hold_until_settled();
+  for (std::uint32_t i = 1; i < run.child_count(); ++i) {
+    if (stream_orders_.size() < i) {
+      stream_orders_.push_back(std::make_unique<StreamOrder>(setup(), children()[i]));
+    }
+    run.context().set_target(i, *stream_orders_[i - 1]);
+  }
+  run.context().send_now(false);
+  for (std::uint32_t i = 1; i < run.child_count(); ++i) {
+    run.context().set_target(i, *children()[i].target);
+  }
 }
 
 /// An element that a blocking command has popped must reach the client, whatever other children do.

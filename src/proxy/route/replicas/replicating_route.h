@@ -18,11 +18,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "proxy/route/replicas/key_share.h"
 #include "proxy/route/replicas/redis_copy.h"
+#include "proxy/route/replicas/stream_order.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {
@@ -84,6 +87,7 @@ class ReplicatingRoute : public WaitingRoute {
   void send_to_first(RouteRun& run);
   void send_special(RouteRun& run);
   void send_effect(RouteRun& run);
+  void send_in_stream_order(RouteRun& run);
   void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
   void confirm(RouteRun& run);
   bool is_confirmed(RouteRun& run) const;
@@ -95,6 +99,8 @@ class ReplicatingRoute : public WaitingRoute {
   bool has_bridge_;                                  // A child may refuse even a plain command.
   BatchRule batch_rule_{.child = {.target = this}};  // It takes its own batches, as a pool would.
   RedisCopy copy_{replication_.share};
+  /// One for each child but the first. They are made at their first use.
+  std::vector<std::unique_ptr<StreamOrder>> stream_orders_;
 };
 
 }  // namespace kvferry::route
