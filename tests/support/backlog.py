@@ -173,13 +173,15 @@ class BacklogRing(GrowingRing):
     def copying_slowly(self, node):
         """Starts or thaws a node, whose disk is slow within the context. Yields the source once a snapshot is under way."""
         with self.slow_disks([node]):
-            if node.server:
-                node.server.process.thaw()
-            else:
-                self.start(node)
-            source, *_ = self.wait(lambda: [other for other in self.others(node) if temporary_keys(other, ["kvf:snapshot:*"])],
-                                   "a node makes a snapshot")
-            self.wait(lambda: temporary_keys(node, ["kvf:staging:*:[1-9]*"]), "the first pieces have arrived")
+            # A copy whose first syncs are brief stores only one piece with each later sync too.
+            with node.machine.disk.holding("brief"):
+                if node.server:
+                    node.server.process.thaw()
+                else:
+                    self.start(node)
+                source, *_ = self.wait(lambda: [each for each in self.others(node) if temporary_keys(each, ["kvf:snapshot:*"])],
+                                       "a node makes a snapshot")
+                self.wait(lambda: temporary_keys(node, ["kvf:staging:*:[1-9]*"]), "the first pieces have arrived")
             yield source
 
     def fill_key(self, kind: str, key: str = KEY, size: int = KEY_BYTES):

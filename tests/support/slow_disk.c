@@ -1,6 +1,7 @@
 // A library for LD_PRELOAD that delays fdatasync and pread. While the folder that
 // KVFERRY_DISK_FOLDER names has a file "sync" or "read", each such call appends a byte to that file
-// and waits for its removal, or for KVFERRY_DISK_DELAY_MS if that is set.
+// and waits for its removal, or for KVFERRY_DISK_DELAY_MS if that is set. While the folder also has
+// a file "brief", that delay is 30 ms.
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <limits.h>
@@ -11,6 +12,7 @@
 
 static void delay(const char* name) {
   char path[PATH_MAX];
+  char brief[PATH_MAX];
   snprintf(path, sizeof(path), "%s/%s", getenv("KVFERRY_DISK_FOLDER"), name);
   const int file = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
   if (file < 0) {
@@ -20,7 +22,8 @@ static void delay(const char* name) {
     abort();
   }
   close(file);
-  const char* const millis = getenv("KVFERRY_DISK_DELAY_MS");
+  snprintf(brief, sizeof(brief), "%s/brief", getenv("KVFERRY_DISK_FOLDER"));
+  const char* const millis = access(brief, F_OK) == 0 ? "30" : getenv("KVFERRY_DISK_DELAY_MS");
   do {
     usleep(1000 * (millis == NULL ? 5 : atoi(millis)));
   } while (millis == NULL && access(path, F_OK) == 0);

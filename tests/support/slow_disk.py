@@ -23,7 +23,7 @@ class SlowDisk:
 
     @contextlib.contextmanager
     def holding(self, call: str) -> Iterator[None]:
-        """`call` is "sync" or "read"."""
+        """`call` is "sync" or "read", or "brief" to shorten the delay of the held calls."""
         (self.folder / call).touch()
         try:
             yield
