@@ -171,20 +171,24 @@ def test_a_route_passes_on_more_than_the_limit_of_smaller_values(memcached, kvfe
     client.ask(*backend.read)
 
 
-def test_replies_that_a_route_keeps_for_a_frozen_child_keep_the_limit(memcached, kvferry, wire):
+@pytest.mark.parametrize("command", [b"gat 0", b"get"], ids=["split", "batch"])
+def test_replies_that_a_route_keeps_for_a_frozen_child_keep_the_limit(memcached, kvferry, wire, command):
     backends = [Backend("memcache", memcached(), wire) for _ in range(2)]
     proxy = start_route(kvferry, "allsync", *backends)
     quick, frozen = (backend.server for backend in backends)
     client, before = wire(proxy.port(), seconds=SECONDS), proxy.process.rss_kb()
     client.ask(wide_get(1), ITEM + b"END\r\n")
     frozen.freeze()
-    client.send(wide_get(400))
+    client.send(command + b" large" * 400 + b"\r\n")
     wait_idle(proxy, quick)
     assert IS_SANITIZED or proxy.process.peak_rss_kb() - before < 80 << 10
     frozen.thaw()
+    items = 0
     while (line := client.receive_line()).startswith(b"VALUE"):
         assert line + client.receive(len(VALUE) + 2) == ITEM
-    assert line.startswith(b"SERVER_ERROR")
+        items += 1
+    # A batch that is too large is asked again key by key, and those replies fit if both children keep pace.
+    assert line.startswith(b"SERVER_ERROR") or (command, items, line) == (b"get", 400, b"END\r\n")
     client.ask(wide_get(1), ITEM + b"END\r\n")
 
 
