@@ -89,8 +89,8 @@ def test_a_client_reads_its_own_delete(memcached_route, cache):
 
 @pytest.mark.parametrize("route, command", [
     ("{failover: {children: [a, b]}}", "RPUSH l x"), ("{split: {child_a: a, child_b: b}}", "RPUSH l x"),
-    ("{allsync: {children: [a, b]}}", "XADD s * f v"), ("{readwrite: {read: b, write: a}}", "INCR n"),
-    ("{failover: {children: [a], shuffle: true}}", "GET k")])
+    ("{allfirst: {children: [a, b]}}", "XADD s * f v"), ("{allsync: {children: [a, b]}}", "SPOP e"),
+    ("{readwrite: {read: b, write: a}}", "INCR n"), ("{failover: {children: [a], shuffle: true}}", "GET k")])
 def test_a_pipeline_that_needs_no_order_reaches_its_server_at_once(redis_route, route, command):
     routed = redis_route(route)
     direct = routed.direct("a")
