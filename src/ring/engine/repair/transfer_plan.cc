@@ -41,10 +41,10 @@ PieceStep plan_piece(const PieceArrival& arrival) noexcept {
   return item.is_present() && matches ? PieceStep::StageNext : PieceStep::Restart;
 }
 
-std::uint32_t pieces_per_step(base::Millis fastest) noexcept {
+std::uint32_t pieces_per_step(base::Millis fastest, std::uint64_t steps) noexcept {
   constexpr base::Millis kTimePerPiece{25};
-  return static_cast<std::uint32_t>(
-      std::clamp<std::int64_t>(fastest / kTimePerPiece, 1, kPiecesPerStepMax));
+  const std::int64_t pieces = std::min(fastest / kTimePerPiece, static_cast<std::int64_t>(steps));
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(pieces, 1, kPiecesPerStepMax));
 }
 
 }  // namespace kvferry::convergence

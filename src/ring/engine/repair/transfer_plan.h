@@ -65,9 +65,10 @@ PieceStep plan_piece(const PieceArrival& arrival) noexcept;
 /// A store takes at most this many pieces of a value in one step.
 inline constexpr std::uint32_t kPiecesPerStepMax = 16;
 
-/// Returns how many pieces the store should take in one step, if its fastest step so far has taken
-/// `fastest`. Each step waits for one sync, so a slow disk gets several pieces at once. A fast disk
-/// gets one, because the server answers no client during a step.
-std::uint32_t pieces_per_step(base::Millis fastest) noexcept;
+/// Returns how many pieces the store should take at once, if the fastest of its `steps` so far has
+/// taken `fastest`. Each step waits for one sync, so a slow disk gets several pieces. A fast disk
+/// gets one, because the server answers no client during a step. The number grows by at most one
+/// with each step, because a busy host can delay a few of them.
+std::uint32_t pieces_per_step(base::Millis fastest, std::uint64_t steps) noexcept;
 
 }  // namespace kvferry::convergence

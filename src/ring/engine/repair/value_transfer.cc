@@ -153,7 +153,7 @@ void ValueTransfer::stage(Value value) {
     piece.value.bytes += value.bytes;
   }
   if (piece.kind == Piece::Kind::More &&
-      gathered < pieces_per_step(fastest_step.value_or(base::Millis(0)))) {
+      gathered < pieces_per_step(fastest_step.value_or(base::Millis(0)), piece.index)) {
     go_on(bytes);
     return;
   }

@@ -77,10 +77,15 @@ TEST(TransferPiece, DoesNotAskForASnapshotForEver) {
 }
 
 TEST(PiecesPerStep, OnlyASlowDiskGetsSeveral) {
-  EXPECT_EQ(pieces_per_step(base::Millis(0)), 1U);
-  EXPECT_EQ(pieces_per_step(base::Millis(40)), 1U);
-  EXPECT_EQ(pieces_per_step(base::Millis(280)), 11U);
-  EXPECT_EQ(pieces_per_step(base::Millis(60'000)), kPiecesPerStepMax);
+  EXPECT_EQ(pieces_per_step(base::Millis(0), 99), 1U);
+  EXPECT_EQ(pieces_per_step(base::Millis(40), 99), 1U);
+  EXPECT_EQ(pieces_per_step(base::Millis(280), 99), 11U);
+  EXPECT_EQ(pieces_per_step(base::Millis(60'000), 99), kPiecesPerStepMax);
+}
+
+TEST(PiecesPerStep, AFewSlowStepsDoNotMakeALargeOne) {
+  EXPECT_EQ(pieces_per_step(base::Millis(500), 1), 1U);
+  EXPECT_EQ(pieces_per_step(base::Millis(500), 3), 3U);
 }
 
 }  // namespace
