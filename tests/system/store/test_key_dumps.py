@@ -26,7 +26,7 @@ def fill(client, count: int) -> list:
 
 
 def without_lru_moves(memcached):
-    """A dump may miss an item that memcached moves to another LRU meanwhile."""
+    """memcached's dump may skip an item that is being read, or that moves to another LRU meanwhile."""
     return memcached("-o", "no_lru_maintainer")
 
 
@@ -42,7 +42,7 @@ def test_a_client_that_reads_late_gets_the_whole_list(kvferry, memcached, wire):
     keys = fill(wire(port, seconds=60), 20_000)
     client = wire(port, receive_buffer=4096)
     client.send(b"lru_crawler metadump all\r\nmn\r\n")
-    wire(port).ask(b"mg %s v\r\n" % keys[0].encode(), b"VA 1\r\nv\r\n")
+    wire(port).ask(b"mg absent v\r\n", b"EN\r\n")
     assert len({line.split()[0] for line in iter(client.receive_line, b"END\r\n")}) == len(keys)
     client.expect(b"MN\r\n")
 
