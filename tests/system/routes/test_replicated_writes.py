@@ -138,6 +138,16 @@ def test_concurrent_producers_and_consumers_leave_equal_streams(kvferry, redis_r
     assert len(wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]) == 600
 
 
+def test_the_polls_for_a_stream_entry_do_not_grow_with_the_producers(redis_route, redis_wire):
+    routed = redis_route(ALLSYNC)
+    producers = [redis_wire(routed.port) for _ in range(200)]
+    for producer in producers:
+        send_all(producer, *["XADD s * f v"] * 5)
+    assert not any(producer.receive_reply().startswith(b"-") for producer in producers * 5)
+    assert len(wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]) == 1000
+    assert redis_route_files.calls_of(routed.servers["b"], "xinfo|stream") < 10 * 1000
+
+
 def test_a_stream_entry_waits_only_once_for_a_child_that_lacks_the_earlier_ones(redis_route):
     routed = redis_route(ALLSYNC)
     routed.direct("b").value("XADD", "behind", "1-1", "f", "v")
@@ -314,6 +324,8 @@ def test_a_transaction_that_a_nested_replica_would_refuse_runs_nowhere(kvferry, 
     servers = [redis_server() for _ in range(4)]
     text = redis_route_files.config("default: {allsync: {children: [a, %s]}}" % nested,
                                     a=servers[:1], b=servers[1:2], sharded=servers[2:])
+    for name, server in zip("xy", servers[2:]):  # Without names, the ports would decide where the tags go.
+        text = text.replace(server.address + ":1", server.address + ":1 " + name)
     client = redis_wire(kvferry(text.replace("sharded: {", "sharded: {hash: murmur, hash_tag: '{}', ")).port())
     direct = [redis_wire(server.port) for server in servers]
     ran = {tag: isinstance(pipeline(client, "MULTI", "SET {a}%s 1" % tag, second % tag, "EXEC")[-1], list) for tag in "abcdefgh"}

@@ -1,5 +1,7 @@
 #include "proxy/route/replicas/stream_order.h"
 
+#include <iterator>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -21,6 +23,8 @@ constexpr std::size_t kReplySlot = 0;
 /// the stream has not grown for this long.
 constexpr base::Millis kStreamStallWithoutPause{50};
 constexpr base::Millis kStreamPollPause{1};
+/// An entry that is not the first of its queue still polls this often, to learn of a failed child.
+constexpr base::Millis kStreamQueuePause{100};
 
 /// The time and the sequence number. Both are 0 for a text that is no id.
 using EntryId = std::pair<std::uint64_t, std::uint64_t>;
@@ -53,9 +57,16 @@ EntryId last_id_in(std::string_view reply) {
   return fields.text(text) ? entry_id_of(text) : EntryId();
 }
 
+}  // namespace
+
+/// The entries that wait on this worker, by stream and id.
+struct StreamOrder::Queue : std::multimap<std::pair<std::string, EntryId>, net::Task*> {};
+
+namespace {
+
 class StreamOrderRun final : public StepRun {
  public:
-  using StepRun::StepRun;
+  StreamOrderRun(StepRoute& route, StreamOrder::Queue& queue) : StepRun(route), queue_(queue) {}
 
  private:
   /// The first new entry of one stream.
@@ -96,6 +107,7 @@ class StreamOrderRun final : public StepRun {
     }
     current_ = std::move(additions_.back());
     additions_.pop_back();
+    place_ = queue_.emplace(std::pair(current_.key, entry_id_of(current_.id)), &wake_);
     send_words(kFirstChild, kReplySlot,
                {"XREVRANGE", current_.key, current_.id, "-", "COUNT", "2"});
     next_ = &StreamOrderRun::on_earlier_entries;
@@ -105,7 +117,33 @@ class StreamOrderRun final : public StepRun {
     awaited_id_ = id_before(reply(kReplySlot).bytes(), entry_id_of(current_.id));
     last_id_ = {};
     grown_at_ = setup().loop.now();
-    awaited_id_ == EntryId() ? take_next_stream() : poll();
+    if (awaited_id_ == EntryId()) {
+      leave_queue();
+    } else if (is_queued_behind()) {
+      poll_after(kStreamQueuePause);
+    } else {
+      poll();
+    }
+  }
+
+  bool is_queued_behind() const {
+    return place_ != queue_.begin() && std::prev(place_)->first.first == current_.key;
+  }
+
+  void leave_queue() {
+    const bool was_first = !is_queued_behind();
+    const auto next = queue_.erase(place_);
+    if (was_first && next != queue_.end() && next->first.first == current_.key) {
+      setup().loop.defer(*next->second);
+    }
+    take_next_stream();
+  }
+
+  void on_wake() { end_sleep(); }
+
+  void poll_after(base::Millis pause) {
+    sleep(pause);
+    next_ = &StreamOrderRun::poll;
   }
 
   void poll() {
@@ -121,20 +159,24 @@ class StreamOrderRun final : public StepRun {
       grown_at_ = now;
     }
     const bool is_absent = current_.creates_stream && info.bytes().starts_with("-ERR no such key");
-    const bool waits = info.is_ok() ? last_id_ < awaited_id_ && now - grown_at_ < kStreamStallMax
-                                    : is_absent && now - grown_at_ < kStreamAbsenceMax;
-    if (!waits) {
-      take_next_stream();
+    const bool lacks_entry = info.is_ok() ? last_id_ < awaited_id_ : is_absent;
+    if (lacks_entry && is_queued_behind()) {
+      poll_after(kStreamQueuePause);
+    } else if (!lacks_entry ||
+               now - grown_at_ >= (is_absent ? kStreamAbsenceMax : kStreamStallMax)) {
+      leave_queue();
     } else if (now - grown_at_ < kStreamStallWithoutPause) {
       poll();
     } else {
-      sleep(kStreamPollPause);
-      next_ = &StreamOrderRun::poll;
+      poll_after(kStreamPollPause);
     }
   }
 
   void on_effect_reply() { answer_like(reply(kReplySlot)); }
 
+  StreamOrder::Queue& queue_;
+  StreamOrder::Queue::iterator place_;
+  net::Task wake_{net::Task::Callback::to<&StreamOrderRun::on_wake>(this)};
   Step next_ = nullptr;
   std::vector<Addition> additions_;
   Addition current_;
@@ -159,10 +201,13 @@ StreamOrder::StreamOrder(const RouteSetup& setup, const RouteChild& other)
                  .calls = setup.calls,
                  .host = setup.host,
                  .children = {setup.children.front(), other}},
-                kOtherChild) {}
+                kOtherChild),
+      queue_(std::make_unique<Queue>()) {}
+
+StreamOrder::~StreamOrder() = default;
 
 std::unique_ptr<StepRun> StreamOrder::make_run() {
-  return std::make_unique<StreamOrderRun>(*this);
+  return std::make_unique<StreamOrderRun>(*this, *queue_);
 }
 
 }  // namespace kvferry::route

@@ -7,6 +7,8 @@
 //
 //   for each stream: ask the first child for the preceding id --> poll the other child's last id
 //
+// Of a stream's entries on one worker, only the first polls without a pause. It wakes the next one.
+//
 // The wait ends early if the child's stream stops growing, because a child that was added later or
 // has failed may never get the preceding entry.
 //
@@ -31,9 +33,14 @@ class StreamOrder final : public StepRoute {
  public:
   /// `setup` is that of the replicating route, which must hold each request until it is answered.
   StreamOrder(const RouteSetup& setup, const RouteChild& other);
+  ~StreamOrder() override;
+
+  struct Queue;
 
  private:
   std::unique_ptr<StepRun> make_run() override;
+
+  std::unique_ptr<Queue> queue_;
 };
 
 }  // namespace kvferry::route
