@@ -153,62 +153,7 @@ redis.yml:7:12: error: pool 'beta': 'timeout' must be a number of milliseconds f
 
 `kvferry check --json FILE` prints an array of objects with file, line, column, severity, code, pool, key, message and hint.
 Messages show `***` for passwords and the values of unknown settings, and identify a user's invalid rule by its position.
-
-| code | cause |
-|---|---|
-| E-yaml | invalid or unsupported YAML |
-| E-root | the file is not a mapping of pools |
-| E-unknown | unknown or misplaced setting |
-| E-dialect | setting of another dialect |
-| E-dup | duplicate setting, pool, address or server name |
-| E-empty | setting without a value |
-| E-bool, E-num, E-enum, E-tag, E-list, E-type | value of the wrong type, such as `false`, `stdout` or a shell's `~` in place of a path |
-| E-range | value out of range, or contradicting another |
-| E-addr, E-server, E-weight | invalid address or server |
-| E-token, E-seed | invalid token or seed of a ring |
-| E-missing | missing required setting |
-| E-unsupported | setting or value that this version lacks |
-| E-acl | invalid user rule |
-| E-env | unset or unusable variable, malformed `${`, or `${NAME}` in a file whose `kvferry:` lacks `expand_env` |
-| E-file | unreadable file, or a `.yaml` or `.YML` file in a configuration directory |
-| E-lua | script that fails to load or configure (`check` only) |
-| E-tls | unusable certificate, key, CA or cipher list |
-| W10 | weight too small to receive keys |
-| W11 | ketama gives a server a share that is more than 20% off its weight |
-| W12 | no-break space, typographic quote or similar character outside a comment; route with a doubtful number of children |
-| W13 | clamped value in a nutcracker pool |
-| W15 | setting that others make ineffective |
-| W16 | hash too narrow for its distribution, such as `crc32` with `ketama`; one server gets nearly all keys |
-| W17 | `modula` or `jump` with servers from DNS |
-| W18 | `zone` without a read policy that uses it, or a zone or pattern that matches no server |
-| W21 | quorum in a datacenter with one rack |
-| W22 | hash with which Dynomite's C nodes place keys differently |
-| W23 | peer port without TLS beside users or during `peer_tls_stage`, or invalid tracing settings of a ring node |
-| W24 | setting of a ring node that others make ineffective |
-| W26 | the store's own clients can select `version_db` |
-| W27 | `data_store: noxu` in a ring whose file does not mention `convergence` |
-| W30 | doubtful server entry: a missing dash or comma, an invalid host, or the port of Redis in a memcached pool |
-| W31 | server that is a listener of this process and leads back to its pool |
-| W33 | pattern in place of a key prefix, or `default` inside `map` |
-| W34 | a server with an unknown prefix such as `dsn+`; an error with `check --strict` |
-| W40 | secret in a file that others can read; a file of root may be readable by the process's own group |
-| W41 | certificate or CA that is invalid or expires within 14 days (for peers, seed providers and scripts, `check` only) |
-| W42 | users exist, but anonymous local clients may do everything |
-| W43 | users exist, so a listener of `lua` refuses memcached clients |
-| W45 | secret from a file or variable with whitespace at either end, or a password such as `***`, `false` or a file's path |
-| W46 | missing directory for a log, snapshot, flash file, durable store or Unix socket (`check` only) |
-| W47 | warning about a script's settings (`check` only) |
-| W48 | missing secret, key or script file, missing or invalid seeds file, unresolved listener name, unknown `run_as` user, or a path that is used twice or holds something else (`check` only; an error with `--strict`) |
-| W49 | `memory_limit` raised to fit the workers' buffers (`check` only; the server logs it) |
-| W50 | `maxmemory` of a managed store above the memory of the host or the container (`check` only) |
-| W60 | ineffective `commands` entry for a known command |
-| W70 | `${NAME}` in a file without `kvferry:`, which takes it as it is written |
-| W80 | keys leave a server that stays in its pool (a reload, and `check --against`) |
-| N01 | `client_connections` applies, unlike in twemproxy |
-| N02 | no `timeout`, so a silent server blocks its clients forever |
-| N03 | old name of a ring's distribution |
-| N04 | setting that is accepted without effect |
-| N10 | no key leaves a server that stays in its pool (`check --against` only) |
+The module's notes list [the codes](../../src/config/README.md#codes).
 )";
 
 /// Some keys are read as text and parsed by their setters. Returns the type that a user writes.
@@ -307,6 +252,24 @@ std::string row(const KeyInfo& info) {
 constexpr std::string_view kTableHead =
     "| setting | type | default | meaning |\n|---|---|---|---|\n";
 
+/// Keys that only another program's files need get no row.
+std::string keys_table(const KeySection& section) {
+  std::string out(kTableHead);
+  std::vector<std::string_view> ignored;
+  for (const KeyInfo* const key : section.keys) {
+    if (key->doc.starts_with("No effect")) {
+      ignored.push_back(key->name);
+    } else {
+      out += row(*key);
+    }
+  }
+  if (!ignored.empty()) {
+    out += fmt::format("\nkvferry also accepts `{}` here, without effect.\n",
+                       fmt::join(ignored, "`, `"));
+  }
+  return out;
+}
+
 std::string route_kinds_table() {
   std::string out = "\n| route | what it does |\n|---|---|\n";
   for (const RouteKindInfo& kind : route_kinds()) {
@@ -397,10 +360,7 @@ std::string configuration_document() {
   for (const KeySection& section : key_sections()) {
     if (!section.is_route) {
       out += fmt::format("\n## {}\n\nThese settings go {}.{}{}\n\n{}", section.title, section.place,
-                         section.note.empty() ? "" : " ", section.note, kTableHead);
-      for (const KeyInfo* const key : section.keys) {
-        out += row(*key);
-      }
+                         section.note.empty() ? "" : " ", section.note, keys_table(section));
     } else if (!std::exchange(has_route_table, true)) {
       out += route_kinds_table() + route_traits_tables() + route_arguments_table();
     }

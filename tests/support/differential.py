@@ -40,7 +40,7 @@ ODD = (
 )
 
 SHORT = b"CLIENT_ERROR bad command line format\r\n"
-# What the two answer differently, as docs/reference/commands.md says: the request, memcached 1.6.18, kvferry. Each begins on an empty store.
+# What the two answer differently, as tests/DIFFERENCES.md says: the request, memcached 1.6.18, kvferry. Each begins on an empty store.
 INTENDED = (
     # Lines with too few words.
     *((line, b"ERROR\r\n", SHORT) for line in (b"get\r\n", b"gets\r\n", b"\r\n", b"set k 0 0\r\n", b"incr k\r\n", b"touch k\r\n", b"delete\r\n", b"mg\r\n",

@@ -1,13 +1,13 @@
 """Whether kvferry answers a request of Redis as a server does: byte for byte, but for what is each server's own, and for what
-docs/reference/commands.md lists as meant."""
+tests/DIFFERENCES.md lists as meant."""
 
 import re
 from pathlib import Path
 
 from support.redis import AGGREGATES, COUNTED
 
-DOCUMENT = Path(__file__).resolve().parents[2] / "docs/reference/commands.md"
-HEADING = "### Requests that are answered otherwise"
+DOCUMENT = Path(__file__).resolve().parents[1] / "DIFFERENCES.md"
+HEADING = "## Requests that are answered otherwise"
 
 # What is each server's own.
 
@@ -136,7 +136,7 @@ class Difference:
 
 
 def intended_differences(heading=HEADING):
-    """The rows of docs/reference/commands.md by the name of the command: `config set` there is "config|set"."""
+    """The rows of tests/DIFFERENCES.md by the name of the command: `config set` there is "config|set"."""
     section = DOCUMENT.read_text(encoding="utf-8").split(heading + "\n")[1].split("\n#")[0]
     found = {}
     for line in section.splitlines():

@@ -9,7 +9,7 @@ from support.wire import shorten
 
 SEED = int(os.environ.get("KVFERRY_DIFFERENTIAL_SEED", "1"))
 INTENDED = intended_differences()
-RING_INTENDED = intended_differences("### Requests that a ring answers otherwise")
+RING_INTENDED = intended_differences("## Requests that a ring answers otherwise")
 
 
 def whole(client, requests):

@@ -1,4 +1,4 @@
-"""Sends each command to a way of starting kvferry and to a server, and keeps the list of refusals in docs/reference/commands.md.
+"""Sends each command to a way of starting kvferry and to a server, and keeps the list of refusals in tests/DIFFERENCES.md.
 
 A refusal is an error that the server does not give to the same request. Any other difference must be one that the page explains.
 """
@@ -56,7 +56,7 @@ class RedisSurvey:
         self._intended = intended_differences()
         self._of_same_form = ABOUT_USERS | ({"object|encoding"} if self._has_only_strings else set())
         if running.setup.way.store:
-            self._intended.update(intended_differences("### Requests that a ring answers otherwise"))
+            self._intended.update(intended_differences("## Requests that a ring answers otherwise"))
             self._of_same_form.add("acl|users")  # Only the server has taken ACL SETUSER.
 
     def run(self) -> Survey:

@@ -28,7 +28,7 @@ REDIS, MEMCACHED = "redis", "memcached"
 @dataclasses.dataclass(frozen=True)
 class Way:
     name: str
-    title: str  # As docs/reference/commands.md calls it.
+    title: str  # As tests/DIFFERENCES.md calls it.
     protocols: tuple
     store: str = ""  # The value of `ring init --store`, for a ring.
     is_proxy: bool = False

@@ -1,4 +1,4 @@
-"""Starts kvferry in every way, and writes the commands that each refuses into docs/reference/commands.md.
+"""Starts kvferry in every way, and writes the commands that each refuses into tests/DIFFERENCES.md.
 
 Run it after a change to a refusal.
 """

@@ -2,7 +2,7 @@
 
 Each row of src/core/protocol/redis_commands/commands.csv gets requests that are written down (tests/data/redis/arguments.txt), ones with wrong counts, and
 ones by chance; in both versions of the protocol, in one piece, byte by byte and as lines. Then comes a mixture of all in pipelines.
-What is meant to differ is read from docs/reference/commands.md: any other difference is a failure, and so is a row there without one.
+What is meant to differ is read from tests/DIFFERENCES.md: any other difference is a failure, and so is a row there without one.
 The same runs through a ring of three nodes, with requests in one piece and a fifth of the mixture.
 
 KVFERRY_DIFFERENTIAL_SEED      repeats a run (1)
@@ -76,7 +76,7 @@ def judge(intended, name: str, differences, count: int):
     """Only what is meant to differ does, and does it."""
     unmeant = [each for each in differences if each[0] not in intended or not intended[each[0]].covers(*each[2:])]
     assert not unmeant, told(unmeant, count)
-    assert name not in intended or any(each[0] == name for each in differences), "docs/reference/commands.md names a difference that is none"
+    assert name not in intended or any(each[0] == name for each in differences), "tests/DIFFERENCES.md names a difference that is none"
 
 
 @pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["routing"] != "refused"])

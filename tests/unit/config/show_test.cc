@@ -188,7 +188,9 @@ TEST(Document, DescribesEveryKeyOfAPoolAndOfARingNode) {
   for (const KeySection& section : key_sections()) {
     for (const KeyInfo* const key : section.keys) {
       EXPECT_FALSE(key->doc.empty()) << key->name;
-      EXPECT_NE(document.find("| `" + std::string(key->name) + "` |"), std::string::npos)
+      const std::string name = "`" + std::string(key->name) + "`";
+      EXPECT_NE(document.find(key->doc.starts_with("No effect") ? name : "| " + name + " |"),
+                std::string::npos)
           << key->name;
     }
   }

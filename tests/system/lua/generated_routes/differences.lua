@@ -1,5 +1,6 @@
--- Recognises the situations that docs/reference/routelib.md lists under "Differences from memcached's proxy". Only the runs that are compared
--- with memcached avoid them: the script skips such a wait, and the driver drops any other such client request from the plan.
+-- Recognises the situations that docs/reference/routelib.md and docs/internals/rare-cases.md list as differences.
+-- Only the runs that are compared with memcached avoid them: the script skips such a wait,
+-- and the driver drops any other such client request from the plan.
 
 local SKIPS_WAITS = os.getenv("ROUTES_AVOID_DIFFERENCES") == "1"
 local HAS_FLASH = os.getenv("ROUTES_HAS_FLASH") == "1"
