@@ -41,8 +41,14 @@ def protocol(request):
     return request.param
 
 
-@pytest.fixture(params=["cache", "durable", "proxy"])
+@pytest.fixture(params=["cache", "durable", "proxy", "script"])
 def server(request, protocol, kvferry, redis_server, memcached, tmp_path):
+    if request.param == "script":
+        is_redis = protocol.name == "redis"
+        backend = redis_server() if is_redis else memcached("-m", 256)
+        pools = 'pools{ main = { %s backends = { "127.0.0.1:%d" } } }\n' % ('protocol = "redis",' * is_redis, backend.port)
+        routes = 'routes{ %s default = route_direct{ child = "main" } }' % ("redis = true," * is_redis)
+        return request.getfixturevalue("scripted")(pools + routes, library=True)
     if request.param == "proxy":
         backend = redis_server() if protocol.name == "redis" else memcached("-m", 256)
         return kvferry(one_worker(pool("main", [backend.port], protocol=protocol.name, timeout=0, slow_client_timeout="1h")))

@@ -64,7 +64,11 @@ void McpLink::forward(Call& call, std::string_view bytes) {
   KVF_DCHECK(!is_bad());
   call.source = this;
   if (dialer_.is_up()) {
-    dialer_.stream().write(bytes);
+    if (bytes.size() >= net::kDirectBytesMin) [[unlikely]] {
+      dialer_.stream().write_through({&bytes, 1});
+    } else {
+      dialer_.stream().write(bytes);
+    }
     if (calls_.empty()) {
       quiet_since_ = loop_.now();
       if (!dialer_.will_wake()) {

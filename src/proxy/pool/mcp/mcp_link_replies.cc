@@ -182,6 +182,9 @@ bool McpLink::hand_over(Call& call, const memcache::ReplyChunk& chunk, std::uint
   const bool is_last = chunk.is_last && begun_ + replies == call.reply_count;
   const ReplyPart part{
       .bytes = bytes, .code = chunk.code, .is_first = is_first, .is_last = is_last};
+  if (bytes.size() >= net::kDirectBytesMin) [[unlikely]] {
+    dialer_.stream().expect_large_input();
+  }
   if (!chunk.is_last) {
     return pass_on(call, part);
   }
