@@ -314,8 +314,13 @@ base::ByteChain& ReplyQueue::place_of_message(std::size_t bytes) {
 }
 
 std::size_t ReplyQueue::push(std::string_view bytes) {
-  // This is usually the client's only output in this iteration, and append() starts a small block.
-  place_of_message(bytes.size()).append(stream_->blocks(), bytes);
+  base::ByteChain& place = place_of_message(bytes.size());
+  if (bytes.size() >= net::kDirectBytesMin && &place == &stream_->output()) {
+    write_large(bytes);
+  } else {
+    // This is usually the client's only output in this iteration. append() starts a small block.
+    place.append(stream_->blocks(), bytes);
+  }
   return unread_bytes();
 }
 

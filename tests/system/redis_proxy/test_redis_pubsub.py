@@ -356,3 +356,17 @@ def test_one_worker_serves_a_client_that_publishes_to_itself(kvferry, redis_wire
     subscribe(client, "a")
     client.send(request("PUBLISH", "a", "x"))
     client.expect(b">3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n:1\r\n")
+
+
+@pytest.mark.parametrize("connections", ["dedicated", "shared"])
+def test_large_and_small_messages_reach_a_late_reader_whole_and_in_order(kvferry, redis_server, redis_wire, connections):
+    server, chance = redis_server(), random.Random(1)
+    port = kvferry(one_worker(redis_pool([server], subscriber_connections=connections))).port()
+    quick, late, publisher = redis_wire(port), redis_wire(port, receive_buffer=4096), redis_wire(server.port)
+    for subscriber in (quick, late):
+        subscriber.value("SUBSCRIBE", "news")
+    messages = [chance.randbytes(size) for size in chance.choices([0, 100, 15_300, 15_360, 16_384, 70_000], k=300)]
+    for message in messages:
+        publisher.value("PUBLISH", "news", message)
+        assert value_of(quick.receive_reply())[2] == message
+    assert [value_of(late.receive_reply())[2] for _ in messages] == messages

@@ -1,6 +1,5 @@
 #include "core/protocol/resp/short_reply.h"
 
-#include <algorithm>
 #include <cstring>
 
 namespace kvferry::resp {
@@ -19,26 +18,9 @@ inline bool has_prefix(std::string_view bytes, std::string_view prefix) noexcept
          std::memcmp(bytes.data(), prefix.data(), prefix.size()) == 0;
 }
 
-inline bool has_line_end_at(std::string_view bytes, std::size_t at) noexcept {
-  return at + 2 <= bytes.size() && std::memcmp(bytes.data() + at, "\r\n", 2) == 0;
-}
-
 std::size_t short_line_size(std::string_view bytes) noexcept {
   const std::size_t end = bytes.substr(0, kShortLineBytesMax).find('\n');
   return end == std::string_view::npos || bytes[end - 1] != '\r' ? 0 : end + 1;
-}
-
-/// Reads the number of a line such as "$12\r\n" and returns the size of the line, or 0.
-inline std::size_t short_head_size(std::string_view bytes, std::size_t& number) noexcept {
-  const std::size_t end = std::min(bytes.size(), kShortDigitsMax + 1);
-  std::size_t at = 1;
-  number = 0;
-  while (at < end && bytes[at] >= '0' && bytes[at] <= '9') {
-    number = number * 10 + static_cast<std::size_t>(bytes[at] - '0');
-    ++at;
-  }
-  const bool is_number = at == 2 || (at > 2 && bytes[1] != '0');
-  return is_number && has_line_end_at(bytes, at) ? at + 2 : 0;
 }
 
 inline std::size_t short_bulk_size(std::string_view bytes) noexcept {

@@ -5,8 +5,10 @@
 // Threads:   pure functions.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <string_view>
 
 namespace kvferry::resp {
@@ -14,6 +16,24 @@ namespace kvferry::resp {
 /// Lines and lengths above these are left to the scanner.
 inline constexpr std::size_t kShortLineBytesMax = 256;
 inline constexpr std::size_t kShortDigitsMax = 6;
+
+inline bool has_line_end_at(std::string_view bytes, std::size_t at) noexcept {
+  return at + 2 <= bytes.size() && std::memcmp(bytes.data() + at, "\r\n", 2) == 0;
+}
+
+/// Reads the number of a line such as "$12\r\n" and returns the size of the line, or 0. It does not
+/// look at the type.
+inline std::size_t short_head_size(std::string_view bytes, std::size_t& number) noexcept {
+  const std::size_t end = std::min(bytes.size(), kShortDigitsMax + 1);
+  std::size_t at = 1;
+  number = 0;
+  while (at < end && bytes[at] >= '0' && bytes[at] <= '9') {
+    number = number * 10 + static_cast<std::size_t>(bytes[at] - '0');
+    ++at;
+  }
+  const bool is_number = at == 2 || (at > 2 && bytes[1] != '0');
+  return is_number && has_line_end_at(bytes, at) ? at + 2 : 0;
+}
 
 /// Returns the size of the reply at the start of `bytes`, which must not be empty, if it is short
 /// and complete. Otherwise it returns 0, and the caller uses a ReplyScanner. The two always agree.

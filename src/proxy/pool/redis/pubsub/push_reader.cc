@@ -6,6 +6,7 @@
 #include "core/base/line_end.h"
 #include "core/protocol/resp/integer.h"
 #include "core/protocol/resp/reply_scanner.h"
+#include "core/protocol/resp/short_reply.h"
 
 namespace kvferry::pool {
 
@@ -60,13 +61,15 @@ class Cursor {
     return rest.substr(0, end);
   }
   /// Reads a line that consists of `type` and a number.
-  std::int64_t number(char type) noexcept {
-    const std::string_view text = line(kNumberLineBytesMax);
-    std::int64_t number = 0;
-    if (is_good() && (!text.starts_with(type) || !resp::read_integer(text.substr(1), number))) {
-      stop(State::Bad, at_);
+  [[gnu::always_inline]] std::int64_t number(char type) noexcept {
+    const std::string_view rest = bytes_.substr(at_);
+    std::size_t value = 0;
+    const std::size_t size = resp::short_head_size(rest, value);
+    if (size == 0 || rest.front() != type) [[unlikely]] {
+      return any_number(type);
     }
-    return number;
+    at_ += size;
+    return static_cast<std::int64_t>(value);
   }
   /// Reads a bulk string. A null yields an empty view.
   std::string_view word() noexcept {
@@ -89,6 +92,14 @@ class Cursor {
   }
 
  private:
+  std::int64_t any_number(char type) noexcept {
+    const std::string_view text = line(kNumberLineBytesMax);
+    std::int64_t number = 0;
+    if (is_good() && (!text.starts_with(type) || !resp::read_integer(text.substr(1), number))) {
+      stop(State::Bad, at_);
+    }
+    return number;
+  }
   void stop(State state, std::size_t at) noexcept {
     state_ = state;
     at_ = at;

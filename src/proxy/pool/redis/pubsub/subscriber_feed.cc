@@ -305,6 +305,9 @@ std::size_t SubscriberFeed::take_greeting_reply(std::string_view bytes) {
 bool SubscriberFeed::take(const PushFrame& frame, std::string_view bytes) {
   switch (frame.verb) {
     case PushFrame::Verb::Message:
+      if (frame.size_bytes >= net::kDirectBytesMin) [[unlikely]] {
+        dialer_.stream().expect_large_input();
+      }
       deliveries_ += host_.on_feed_message(*this, frame, bytes.substr(0, frame.size_bytes));
       if (deliveries_ >= kDeliveriesPerTurn) {
         has_a_break_ = true;
