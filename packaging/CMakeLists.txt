@@ -52,7 +52,7 @@ foreach(document README.md CHANGELOG.md CONTRIBUTING.md LICENSE SECURITY.md benc
     src/ring/README.md src/ring/dynomite/PROTOCOL.md src/ring/engine/PROTOCOL.md src/ring/engine/repair/PROTOCOL.md
     src/ring/log/PROTOCOL.md src/ring/members/PROTOCOL.md src/ring/hints/FORMATS.md src/ring/model/FORMATS.md
     src/ring/stores/FORMATS.md tests/cases/README.md tests/cases/ring/README.md tests/sim/README.md
-    tools/lint/README.md)
+    src/config/README.md tests/DIFFERENCES.md tools/lint/README.md)
   get_filename_component(folder "${document}" DIRECTORY)
   install(FILES "${root}/${document}" DESTINATION "${CMAKE_INSTALL_DOCDIR}/${folder}")
 endforeach()
