@@ -17,6 +17,8 @@ from lint.units import Project, Unit, read_commands
 
 ROOT = Path(__file__).resolve().parents[1]
 BATCH_SOURCES = 12
+# The commits in these files have passed CI's lint, which a new machine has no record of.
+PASSED_COMMIT_LISTS = ("tools/releases.txt", "tools/lint/passed_commit.txt")
 
 
 def cache_folder() -> Path:
@@ -96,9 +98,8 @@ def select_files(root: Path, options: argparse.Namespace) -> list[str]:
         print("tidy: the history has no commit to compare with, so nothing is linted; name files, or give --all", file=sys.stderr)
         return []
     if folder := passed_commits_folder():
-        # A release has passed the linter too, which a new machine has no record of.
-        released = {word for file in root.glob("tools/releases.txt") for word in file.read_text().split()}
-        base = changes.latest_of(root, base, released | {entry.name for entry in folder.iterdir()})
+        listed = {word for name in PASSED_COMMIT_LISTS for file in root.glob(name) for word in file.read_text().split()}
+        base = changes.latest_of(root, base, listed | {entry.name for entry in folder.iterdir()})
     print(f"tidy: comparing with {base[:12]}", file=sys.stderr)
     return changes.changed_files(root, base)
 

@@ -253,10 +253,11 @@ def test_a_tree_without_history_lints_nothing_and_says_so(repository, capsys):
     assert printed.out == "" and "nothing is linted" in printed.err
 
 
-def test_ci_on_a_new_machine_lints_only_what_follows_the_latest_release(repository, capsys, monkeypatch):
+@pytest.mark.parametrize("name, line", [("tools/releases.txt", "0.1.0 %s\n"), ("tools/lint/passed_commit.txt", "%s\n")])
+def test_ci_on_a_new_machine_lints_only_what_follows_the_latest_listed_commit(repository, capsys, monkeypatch, name, line):
     monkeypatch.setenv("CI", "1")
     repository.write("src/pool/released.cc", "int released;\n")
-    repository.write("tools/releases.txt", "0.1.0 %s\n" % repository.commit())
+    repository.write(name, line % repository.commit())
     repository.write("src/pool/new.cc", "int added;\n")
     repository.commit()
     assert repository.tidy("--list") == 0 and capsys.readouterr().out == "src/pool/new.cc\n"
