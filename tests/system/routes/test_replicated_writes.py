@@ -125,17 +125,62 @@ def test_a_stream_entry_waits_for_the_one_that_another_proxy_has_added_before(kv
 
 def test_concurrent_producers_and_consumers_leave_equal_streams(kvferry, redis_route, redis_wire):
     routed = redis_route(ALLSYNC)
-    ports = [routed.port, kvferry(routed.config(ALLSYNC)).port()]
+    ports = [routed.port, *(kvferry(routed.config(ALLSYNC)).port() for _ in range(4))]
     routed.client.value("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
 
     def work(number: int):
-        client = redis_wire(ports[number % 2])
+        client = redis_wire(ports[number % len(ports)])
         for _ in range(20):
             pipeline(client, *["XADD s * f v"] * 5, "XREADGROUP GROUP g one COUNT 2 NOACK STREAMS s >")
 
     with ThreadPoolExecutor(6) as clients:
         list(clients.map(work, range(6)))
     assert len(wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]) == 600
+
+
+@pytest.mark.parametrize("add", [["XADD s * f late"], ["XADD s NOMKSTREAM * f late"], ["MULTI", "XADD s * f late", "EXEC"]],
+                         ids=["alone", "nomkstream", "transaction"])
+@pytest.mark.parametrize("overtaking, is_lost", [
+    (["XADD s * f next"], True), (["XREADGROUP GROUP g one STREAMS s >"], False),
+    (["XADD s * f next", "XTRIM s MAXLEN 1"], False)], ids=["passed", "read", "trimmed"])
+def test_a_late_entry_gets_an_error_only_if_the_second_child_has_lost_it(kvferry, redis_route, redis_wire, add, overtaking,
+                                                                         is_lost):
+    routed, is_held, is_overtaken = redis_route(ALLSYNC), threading.Event(), threading.Event()
+    routed.client.value("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+    second = routed.servers["b"]
+
+    def delay():
+        is_held.set()
+        is_overtaken.wait(30)
+
+    with Relay(second, b"late", delay, 1) as relay:
+        producer = redis_wire(kvferry(routed.config(ALLSYNC).replace(second.address + ":", "127.0.0.1:%d:" % relay.port)).port())
+        send_all(producer, *add)
+        assert is_held.wait(10)
+        assert not any(isinstance(reply, ReplyError) for reply in pipeline(routed.client, *overtaking))
+        is_overtaken.set()
+        *_, reply = (producer.receive_reply() for _ in add)
+        assert reply.startswith(b"-ERR kvferry: the command has run on the route's first child" if is_lost else (b"$", b"*1"))
+        assert is_lost or wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+@pytest.mark.parametrize("event", ["reload", "kill"])
+def test_waiting_stream_entries_are_answered_after_a_reload_or_the_death_of_the_second_child(redis_route, event):
+    routed = redis_route(ALLSYNC)
+    first, second = routed.direct("a"), routed.servers["b"]
+    routed.client.value("XADD", "s", "*", "f", "first")
+    producers = [routed.connect() for _ in range(20)]
+    second.freeze()
+    for producer in producers:
+        send_all(producer, "XADD s * f v")
+    wait_for(lambda: first.value("XLEN", "s") == 21, 10, "the first child has all entries")
+    if event == "reload":
+        routed.reload("{allsync: {children: [a, b, c]}}")
+        second.thaw()
+    else:
+        second.kill()
+    assert {producer.receive_reply()[:1] for producer in producers} == {b"$" if event == "reload" else b"-"}
+    assert event == "kill" or len(wait_equal(first, routed.direct("b"))["s"][0]) == 21
 
 
 def test_the_polls_for_a_stream_entry_do_not_grow_with_the_producers(redis_route, redis_wire):

@@ -19,6 +19,9 @@ namespace {
 constexpr std::size_t kFirstChild = 0;
 constexpr std::size_t kOtherChild = 1;
 constexpr std::size_t kReplySlot = 0;
+constexpr std::size_t kEffectSlot = 1;
+/// A server's error for an id that its stream has passed has these words.
+constexpr std::string_view kPassedIdWords = "is equal or smaller than the target stream";
 /// A pause delays all later entries, which would then pause too. So polls have a pause only once
 /// the stream has not grown for this long.
 constexpr base::Millis kStreamStallWithoutPause{50};
@@ -84,7 +87,9 @@ class StreamOrderRun final : public StepRun {
 
   void start() {
     std::set<std::string> keys;
+    bool has_group_read = false;
     request::for_each_request(asked().redis()->ask(), [&](const redis::Request& request) {
+      has_group_read = has_group_read || request.command.id == redis::Id::Xreadgroup;
       if (request.command.id != redis::Id::Xadd) {
         return true;
       }
@@ -96,12 +101,16 @@ class StreamOrderRun final : public StepRun {
       }
       return true;
     });
+    // The entries that a read brings along are not the client's, and may be older than the child.
+    unconfirmed_ = additions_;
+    std::erase_if(unconfirmed_,
+                  [&](const Addition& each) { return has_group_read && !each.creates_stream; });
     take_next_stream();
   }
 
   void take_next_stream() {
     if (additions_.empty()) {
-      forward(kOtherChild, kReplySlot);
+      forward(kOtherChild, kEffectSlot);
       next_ = &StreamOrderRun::on_effect_reply;
       return;
     }
@@ -172,13 +181,52 @@ class StreamOrderRun final : public StepRun {
     }
   }
 
-  void on_effect_reply() { answer_like(reply(kReplySlot)); }
+  void on_effect_reply() {
+    if (!reply(kEffectSlot).bytes().contains(kPassedIdWords)) {
+      unconfirmed_.clear();
+    }
+    confirm_next_stream();
+  }
+
+  /// A refused entry is no loss if a read has brought it along, or if it is gone from both
+  /// children.
+  void confirm_next_stream() {
+    if (unconfirmed_.empty()) {
+      answer_like(reply(kEffectSlot));
+      return;
+    }
+    current_ = std::move(unconfirmed_.back());
+    unconfirmed_.pop_back();
+    send_words(kOtherChild, kReplySlot, {"XRANGE", current_.key, current_.id, current_.id});
+    next_ = &StreamOrderRun::on_other_entry;
+  }
+
+  void on_other_entry() {
+    if (reply(kReplySlot).bytes() != "*0\r\n") {
+      confirm_next_stream();
+      return;
+    }
+    send_words(kFirstChild, kReplySlot, {"XRANGE", current_.key, current_.id, current_.id});
+    next_ = &StreamOrderRun::on_first_entry;
+  }
+
+  void on_first_entry() {
+    if (!reply(kReplySlot).bytes().starts_with("*1\r\n")) {
+      confirm_next_stream();
+      return;
+    }
+    answer_error(
+        "the command has run on the route's first child, but another child's stream has passed "
+        "the entry's id",
+        nullptr, call::outcome_unknown(call::FailureKind::Rejected));
+  }
 
   StreamOrder::Queue& queue_;
   StreamOrder::Queue::iterator place_;
   net::Task wake_{net::Task::Callback::to<&StreamOrderRun::on_wake>(this)};
   Step next_ = nullptr;
   std::vector<Addition> additions_;
+  std::vector<Addition> unconfirmed_;
   Addition current_;
   EntryId awaited_id_;
   EntryId last_id_;

@@ -10,7 +10,8 @@
 // Of a stream's entries on one worker, only the first polls without a pause. It wakes the next one.
 //
 // The wait ends early if the child's stream stops growing, because a child that was added later or
-// has failed may never get the preceding entry.
+// has failed may never get the preceding entry. If that entry arrives after all, the child refuses
+// it, and its client gets an error.
 //
 // Threads: It is used on one worker.
 #pragma once
