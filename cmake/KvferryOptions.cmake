@@ -61,6 +61,10 @@ if(KVFERRY_SANITIZE)
     # These check every use of a pointer, which doubles the time to compile. AddressSanitizer finds most of the same faults.
     add_compile_options(-fno-sanitize=null,alignment,vptr,pointer-overflow,object-size)
   endif()
+  if(KVFERRY_SANITIZE MATCHES thread)
+    # At -Og, g++ cannot inline the functions that xxHash passes by pointer, and fails if that is demanded.
+    add_compile_definitions(XXH_NO_INLINE_HINTS=1)
+  endif()
   # With instrumented code, g++'s flow analysis reports faults that do not exist. The dev build keeps these warnings.
   add_compile_options("$<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds;-Wno-stringop-overflow;-Wno-stringop-overread;-Wno-restrict>"
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
