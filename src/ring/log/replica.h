@@ -70,8 +70,8 @@ class Replica {
     const std::optional<MemberIndex> index = context_.group.find(follower);
     return leader_ && index && leader_->on_fetch(*index, std::move(fetch));
   }
-  /// Reports that the process of `node` has ended, as a refused connection shows. If that node was
-  /// the leader, an election starts without the usual timeout.
+  /// Reports that the connection to `node` has failed, so its process has probably ended. If that
+  /// node was the leader, an election starts without the usual timeout.
   void on_node_down(NodeId node, base::SteadyTime now);
   void step(base::SteadyTime now);
 

@@ -77,7 +77,7 @@ constexpr Channel channel_of(MessageType type) noexcept {
 }
 
 enum class LinkState : std::uint8_t {
-  Untried,      // The first attempt to connect to the peer has not ended yet.
+  Untried,      // The first attempt to connect to the peer, or the first with TLS, has not ended.
   Refused,      // Connections are refused: the node does not run, or a firewall rejects them.
   TlsFailed,    // The peer runs, but the TLS handshake fails.
   LacksTls,     // The peer runs without the TLS that this node uses.

@@ -361,6 +361,8 @@ void PeerLink::on_closed(int error) {
     if (error == EPROTO) {
       tls_fault_ = net::TlsFilter::has_plain_peer(dialer_.stream()) ? PeerTlsFault::PeerLacksIt
                                                                     : PeerTlsFault::Handshake;
+    } else if (dialer_.is_up() && options_.tls != nullptr && !dialer_.stream().is_tls()) {
+      tls_fault_ = PeerTlsFault::Outdated;
     }
     lose(error == 0 ? "closed by the peer" : base::Error::from_errno("lost", error).text(),
          error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT);

@@ -87,6 +87,8 @@ enum class PeerTlsFault : std::uint8_t {
   Handshake,  // One side has rejected the other's handshake.
   PeerLacksIt,
   PeerRequiresIt,
+  // The connection was older than the link's TLS. A peer closes it when it begins to require TLS.
+  Outdated,
 };
 
 class PeerLink;

@@ -16,6 +16,10 @@ LinkState state_after_loss(const ring::PeerLink& link) {
       return LinkState::LacksTls;
     case ring::PeerTlsFault::PeerRequiresIt:
       return LinkState::RequiresTls;
+    case ring::PeerTlsFault::Outdated:
+      // A leader closes such connections of all its followers at once. If they took that for its
+      // death, they would elect another leader.
+      return LinkState::Untried;
     case ring::PeerTlsFault::None:
       break;
   }

@@ -43,6 +43,23 @@ TEST_P(Leadership, StaysWithTheSuccessorInARingOfOneRange) {
   EXPECT_EQ(stage.finish(), "");
 }
 
+TEST_P(Leadership, StaysInPlaceWhileAllFollowersConnectAgainWithTls) {
+  LogStage stage(GetParam(), real_layout());
+  const Machine* const leader = stage.cluster.leader();
+  const std::uint64_t elections = count_elections(stage);
+  for (const LinkState state : {LinkState::Untried, LinkState::Up}) {
+    for (const Machine* const machine : stage.cluster.members()) {
+      if (machine != leader) {
+        machine->engine()->on_link(leader->id, state);
+      }
+    }
+    stage.run_for(Millis(200));
+  }
+  stage.run_for(Millis(3'000));
+  EXPECT_EQ(count_elections(stage), elections);
+  EXPECT_EQ(stage.finish(), "");
+}
+
 TEST_P(Leadership, StaysInPlaceThroughAFlushOnAnyNode) {
   LogStage stage(GetParam(), real_layout());
   count_frozen_leaders(stage, 1);

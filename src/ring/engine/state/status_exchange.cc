@@ -198,7 +198,8 @@ void StatusExchange::start_over(NodeId id) {
   Peer& peer = node_.peers.at(id);
   peer.is_greeted = false;
   peer.knows_of_drain = false;
-  if (!node_.members.is_open(id) && !node_.members.is_opening(id)) {
+  if (peer.link != LinkState::Untried && !node_.members.is_open(id) &&
+      !node_.members.is_opening(id)) {
     observer_.on_peer_down(id);
   }
   peer.clock_base_ms.reset();

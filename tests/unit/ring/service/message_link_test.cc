@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/net/tls_context.h"
 #include "ring/service/hello.h"
 #include "tests/unit/ring/peer/peer_rig.h"
 
@@ -82,6 +83,27 @@ TEST_F(MessageLinkTest, ReportsARefusedConnectionOfANodeThatHasEnded) {
   peer_.reset();
   EXPECT_TRUE(rig_.run_until([&] { return link_->state() == LinkState::Refused; }));
   EXPECT_EQ(replies_, std::vector<std::string>{"lost"});
+}
+
+TEST_F(MessageLinkTest, IsDownWhenThePeerClosesTheConnection) {
+  greet_with(kRedisWelcome);
+  peer_->close();
+  ASSERT_TRUE(rig_.run_until([&] { return link_->state() != LinkState::Up; }));
+  EXPECT_EQ(link_->state(), LinkState::Down);
+}
+
+TEST_F(MessageLinkTest, IsUntriedWhenThePeerClosesAConnectionThatIsOlderThanTheLinksTls) {
+  greet_with(kRedisWelcome);
+  net::TlsOptions options;
+  options.role = net::TlsRole::Client;
+  link_->connection().set_tls(
+      std::get<net::TlsContextPtr>(net::TlsContext::open(options, "test", nullptr)));
+  peer_->close();
+  ASSERT_TRUE(rig_.run_until([&] { return link_->state() != LinkState::Up; }));
+  EXPECT_EQ(link_->state(), LinkState::Untried);
+
+  peer_.reset();
+  EXPECT_TRUE(rig_.run_until([&] { return link_->state() == LinkState::Refused; }));
 }
 
 TEST_F(MessageLinkTest, DropsItsHandlersWhenItIsDestroyed) {
