@@ -45,8 +45,10 @@ TEST_P(Leadership, StaysWithTheSuccessorInARingOfOneRange) {
 
 TEST_P(Leadership, StaysInPlaceWhileAllFollowersConnectAgainWithTls) {
   LogStage stage(GetParam(), real_layout());
-  const Machine* const leader = stage.cluster.leader();
+  Machine* const leader = stage.cluster.leader();
   const std::uint64_t elections = count_elections(stage);
+  // The handshakes delay the leader's heartbeats, but by less than the election timeout.
+  stage.simulation.faults().inject(Fault::Freeze, *leader, Millis(200));
   for (const LinkState state : {LinkState::Untried, LinkState::Up}) {
     for (const Machine* const machine : stage.cluster.members()) {
       if (machine != leader) {
