@@ -71,7 +71,7 @@ std::string reply_word(std::string_view reply) {
 void Probe::start(const net::Address& address, const net::TlsContextPtr& tls,
                   const std::string& host) {
   is_asking_ = true;
-  lacked_descriptor_ = false;
+  error_.reset();
   refusal_.clear();
   if (connection_ == nullptr || address_ != address) {
     address_ = address;
@@ -103,7 +103,7 @@ void Probe::on_failure(const base::Error& error) {
     connection_.reset();
     return;
   }
-  lacked_descriptor_ = error.code() == base::ErrorCode::Exhausted;
+  error_ = error;
   refusal_ = connection_->refusal();
   decide(false);
 }

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,11 +59,13 @@ class Probe {
              const std::string& host = {});
   bool is_asking() const { return is_asking_; }
   /// Whether the last verdict says nothing about the backend, because no descriptor was free.
-  bool lacked_descriptor() const { return lacked_descriptor_; }
+  bool lacked_descriptor() const { return error_ && error_->code() == base::ErrorCode::Exhausted; }
   /// Whether the last verdict is negative because no connection to the address could be made.
-  bool is_unreachable() const { return !has_connected_ && !lacked_descriptor_; }
+  bool is_unreachable() const { return !has_connected_ && !lacked_descriptor(); }
   /// Returns the reply line that failed the last check, or an empty text if there was none.
   const std::string& refusal() const { return refusal_; }
+  /// Returns why the connection failed in the last check, if it did.
+  const std::optional<base::Error>& error() const { return error_; }
 
  private:
   void on_replies(Replies replies);
@@ -76,9 +79,9 @@ class Probe {
   std::unique_ptr<CommandConnection> connection_;
   net::Address address_;  // Of connection_.
   bool is_asking_ = false;
-  bool lacked_descriptor_ = false;
   bool has_connected_ = false;
   std::string refusal_;
+  std::optional<base::Error> error_;
 };
 
 }  // namespace kvferry::backend

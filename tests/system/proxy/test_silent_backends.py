@@ -1,16 +1,19 @@
 """A server that has never answered is not reported as up, although no client has sent a request."""
 
 import re
+import time
 
 import pytest
 
-from support.admin_port import PATIENCE_SECONDS, AdminPort
+from support.admin_port import PATIENCE_SECONDS, AdminPort, traffic
+from support.converging_ring import Strings
 from support.kvferry import pool
 from support.ports import free_port
 from support.process import wait_for
 from support.wire import storage
 
 WARNING = "backend has never answered"
+SEVERAL_CHECKS_SECONDS = 4
 
 
 def states(admin):
@@ -46,6 +49,21 @@ def test_a_mistyped_port_is_down_until_a_server_answers_there(kvferry, memcached
     start_server(port=wrong)
     admin.wait_state("wrong", "up")
     assert proxy.log().count(WARNING) == 1 and "backend ejected" not in proxy.log()
+
+
+@pytest.mark.parametrize("fault, reason", [("kill", "cannot connect: Connection refused"), ("freeze", "no reply within 50 ms")])
+def test_checks_and_requests_give_an_outage_one_reason(kvferry, memcached, wire, fault, reason):
+    server = memcached()
+    getattr(server, fault)()
+    proxy, admin = start(kvferry, "memcache", {"gone": server.port}, timeout=50 if fault == "freeze" else 0, connect_timeout="1m")
+    client, reasons = Strings(wire(proxy.port())), set()
+    with traffic(lambda: client.get("a")):
+        admin.wait_state("gone", "down")
+        end = time.monotonic() + SEVERAL_CHECKS_SECONDS
+        while time.monotonic() < end:
+            reasons.add(admin.json("stats.json")["backends"][0].get("down_reason"))
+            time.sleep(0.02)
+    assert reasons - {None} == {reason}
 
 
 def test_many_servers_are_all_checked(kvferry, memcached):

@@ -22,18 +22,27 @@ std::string_view failed_check_reason(const backend::Probe* probe) {
   if (probe == nullptr) {
     return "its name has no address";
   }
-  if (!probe->refusal().empty()) {
-    return probe->refusal();
-  }
-  return probe->is_unreachable() ? "cannot connect" : "no reply to the health check";
+  return probe->refusal().empty() && probe->error() ? probe->error()->text() : probe->refusal();
 }
 
-std::string outage_reason(const backend::Probe& probe) {
-  const std::string_view reply = probe.refusal();
-  if (reply.empty()) {
-    return std::string(failed_check_reason(&probe));
+/// Names the pool's timeout, or `other_limit` if that is shorter. A limit of zero is none.
+std::string silence_reason(const backend::PoolOptions& options, base::Millis other_limit = {}) {
+  const base::Millis timeout = options.timeout.value_or(other_limit);
+  const base::Millis limit = other_limit.count() == 0 ? timeout : std::min(timeout, other_limit);
+  return limit.count() == 0 ? "no reply in time"
+                            : fmt::format("no reply within {} ms", limit.count());
+}
+
+/// Checks and requests take turns at failing, so they name a refused connection or a silent server
+/// in the same words.
+std::string outage_reason(const backend::PoolOptions& options, const backend::Probe& probe) {
+  if (!probe.refusal().empty() || !probe.error()) {
+    return "the health check was answered with " + backend::reply_word(probe.refusal());
   }
-  return "the health check was answered with " + backend::reply_word(reply);
+  if (probe.error()->code() == base::ErrorCode::TimedOut && !probe.is_unreachable()) {
+    return silence_reason(options, options.check_timeout);
+  }
+  return probe.error()->text();
 }
 
 /// Unlike the error that a client receives, this text does not depend on the pool's error style.
@@ -48,10 +57,11 @@ std::string outage_reason(const backend::PoolOptions& options, const backend::Fa
     case Kind::ConnectTimeout:
       return fmt::format("cannot connect within {} ms", options.connect_timeout.count());
     case Kind::Timeout:
-      return options.timeout ? fmt::format("no reply within {} ms", options.timeout->count())
-                             : "no reply in time";
+      return silence_reason(options);
     case Kind::Closed:
-      return "the connection was lost";
+      return failure.error == ETIMEDOUT
+                 ? silence_reason(options, options.stall_timeout.value_or(base::Millis(0)))
+                 : "the connection was lost";
     case Kind::BadReply:
       return "its reply is not valid in the pool's protocol";
     case Kind::Handshake:
@@ -406,7 +416,7 @@ void ServerKeeper::probe() {
 void ServerKeeper::on_probed(bool is_well) {
   if (!is_well) {
     if (prober_ != nullptr) {
-      outage_.reason = outage_reason(*prober_);
+      outage_.reason = outage_reason(options_, *prober_);
     }
     search_addresses();
   }
