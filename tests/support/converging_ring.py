@@ -150,9 +150,9 @@ class Reader(threading.Thread):
 
 
 def can_count_elections() -> bool:
-    """Whether a test of large requests may expect that they cause no election."""
+    """Whether a test of large requests or batches may expect that they cause no election."""
     if os.environ.get("KVFERRY_BUILD") == "tsan":
-        print("Elections are not counted, because TSan pauses a node for longer than the node announces.")
+        print("Elections are not counted, because under TSan a store works so slowly that its node gives up the lead.")
         return False
     return True
 

@@ -9,7 +9,7 @@ import select
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from support.converging_ring import PATIENCE_SECONDS, name_of
+from support.converging_ring import PATIENCE_SECONDS, can_count_elections, name_of
 from support.redis import ReplyError, request, value_of
 
 FSYNC_MS = 30
@@ -137,6 +137,8 @@ def endure(ring, visits: list, rate: int, leader=None, check=list) -> list:
             assert not faults, faults
             return replies
         print("an election has disturbed this attempt, which saw", dict(faults))
+        if not can_count_elections():
+            return replies
     raise AssertionError("the load has caused an election in each of %d attempts" % ATTEMPTS)
 
 
