@@ -237,7 +237,7 @@ void TlsFilter::on_shaken() {
   note_peer();
   if (stream_.closes_after_output_) {
     stream_.phase_ = Stream::Phase::Draining;
-  } else if (context_->role() == TlsRole::Client) {
+  } else {
     inner_->on_connected();
   }
 }

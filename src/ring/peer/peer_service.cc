@@ -116,7 +116,9 @@ void PeerService::on_accepted(net::StreamPtr stream, const net::Address& peer) {
   slot.session = std::make_unique<PeerSession>(*this, loop_, calls_, stats_, std::move(stream),
                                                options_, next_client_id_++);
   slots_.push_back(std::move(slot));
-  host_.on_peer_arrived();
+  if (options_.tls.context == nullptr) {
+    host_.on_peer_arrived();
+  }
 }
 
 void PeerService::on_peer_request(call::Call& call, const PeerRequest& request) {

@@ -34,7 +34,9 @@ class PeerServiceHost {
  public:
   /// Receives the payload of a peer's gossip frame, which dnode::parse_gossip() can parse.
   virtual void on_gossip(std::string_view payload) = 0;
-  /// Reports that a peer connection was accepted, possibly from a node that has just started.
+  /// Reports that a peer connection was admitted, possibly from a node that has just started. A
+  /// failed TLS handshake does not count, or two nodes that reject each other would keep resetting
+  /// each other's back-off.
   virtual void on_peer_arrived() = 0;
   /// Reports that an incoming peer connection has ended or was refused. `reason` is for the log,
   /// and is empty if the peer closed the connection normally.
@@ -94,6 +96,7 @@ class PeerService final : public PeerSessionHost, public net::AcceptHandler {
   void on_accepted(net::StreamPtr stream, const net::Address& peer) override;
 
   // These overrides implement PeerSessionHost.
+  void on_peer_admitted() override { host_.on_peer_arrived(); }
   void on_peer_request(call::Call& call, const PeerRequest& request) override;
   void on_peer_message(call::Call& call, dnode::FrameType type, std::string_view payload) override {
     targets_.messages->send(call, type, payload);

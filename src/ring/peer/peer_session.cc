@@ -96,6 +96,9 @@ bool PeerSession::open(std::string_view first_input) {
   opening_timer_.cancel();
   if (!net::begins_tls(first_input)) {
     if (!tls.is_required()) {
+      if (tls.context != nullptr) {
+        host_.on_peer_admitted();
+      }
       return true;
     }
     stream_->write(kTlsRequiredAlert);

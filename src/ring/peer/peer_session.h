@@ -72,6 +72,8 @@ class PeerSession;
 
 class PeerSessionHost {
  public:
+  /// Reports that a port with TLS has admitted the peer, with or without a handshake.
+  virtual void on_peer_admitted() {}
   /// Runs a peer's request. The host owns `call` until it has sent the last part of the reply,
   /// which may happen before this returns.
   virtual void on_peer_request(call::Call& call, const PeerRequest& request) = 0;
@@ -136,6 +138,7 @@ class PeerSession final : public net::StreamHandler, public call::ReplySink {
   void shut(std::string_view reason);
 
   // These overrides implement net::StreamHandler.
+  void on_connected() override { host_.on_peer_admitted(); }
   void on_data(std::string_view bytes) override;
   void on_end() override;
   void on_closed(int error) override;

@@ -3,6 +3,8 @@
 import contextlib
 import itertools
 import re
+import socket
+import ssl
 import struct
 import time
 
@@ -15,8 +17,9 @@ from support.dnode_peer import connect, exact_reader
 from support.dnode_wire import REQUEST, Codec, Frame
 from support.faulty_ring import FaultyRing, cut_off
 from support.kvferry import run
+from support.process import wait_for
 from support.redis import RedisServer, ReplyError, request
-from support.ring import RingNode, engine_in_turn
+from support.ring import WORKERS, RingNode, engine_in_turn
 
 KEY_COUNT = 30
 # Peers exchange their status once a second, so a wrong reaction has begun within this time.
@@ -453,6 +456,9 @@ def test_leaving_warns_that_no_spare_replica_is_left(tmp_path):
         check_serving(ring, staying, values)
 
 
+QUIET_SECONDS = 1  # The shortest back-off is a tenth of this.
+
+
 def tls_keys(authority, certificate) -> dict:
     return {"peer_tls_cert": certificate.cert, "peer_tls_key": certificate.key, "peer_tls_ca": authority.cert}
 
@@ -477,6 +483,38 @@ def test_a_member_with_a_bad_certificate_is_named(tmp_path, has_expired):
         wait_healthy(ring, ring.nodes)
         ring.wait(lambda: not any(notices(ring, node, "tls") for node in ring.nodes), "the notices end")
         ring.wait_stored(values, [third])
+
+
+@pytest.mark.parametrize("convergence", ["on", "off"])
+def test_nodes_that_reject_each_other_back_off_until_one_is_mended(tmp_path, convergence):
+    authority = Authority(tmp_path / "ca")
+    good = authority.issue("good")
+    with ConvergingRing(tmp_path, engine_in_turn(len(convergence)), {"dc/a": 1, "dc/b": 1}, "embedded-redis",
+                        convergence=convergence, **tls_keys(authority, good)) as ring:
+        staying, expired = ring.nodes
+
+        def failures() -> float:
+            return staying.metrics()['kvferry_ring_events_total{event="peer_failures"}']
+
+        def is_quiet() -> bool:
+            before = failures()
+            time.sleep(QUIET_SECONDS)
+            return failures() == before
+
+        ring.terminate(expired)
+        ring.start(expired, **tls_keys(authority, authority.issue("bad", days=-1)))
+        ring.wait(is_quiet, "the attempts have become rare")
+
+        # A peer that is admitted resets the back-off, so that each link soon makes several attempts.
+        context = ssl.create_default_context(cafile=authority.cert)
+        context.load_cert_chain(good.cert, good.key)
+        before = failures()
+        with context.wrap_socket(socket.create_connection((staying.peer_host, staying.peer_port)), server_hostname="localhost"):
+            wait_for(lambda: failures() >= before + 6 * WORKERS, 15, "all workers retry")
+
+        ring.terminate(expired)
+        ring.start(expired)
+        ring.wait_connected()
 
 
 def test_status_warns_of_a_peer_certificate_that_expires_soon(tmp_path):
