@@ -27,7 +27,8 @@ prepare_sanitizer() {
   done
 }
 
-quarter=${quarter:-$(($(date +%s) / (7 * 86400) % 4 + 1))}
+week=$(($(date +%s) / (7 * 86400)))
+quarter=${quarter:-$((week % 4 + 1))}
 # Of the sorted lines of its input, this prints the quick tests and every fourth of the others.
 select_quarter() {
   LC_ALL=C sort -u | awk -v quarter="$quarter" 'NR == FNR { quick[$0]; next } $0 in quick || quarter == "all" || n++ % 4 + 1 == quarter' tests/quick.txt -
@@ -35,16 +36,26 @@ select_quarter() {
 selected_files() { printf '%s\n' tests/system/*/test_*.py | select_quarter; }
 
 sanitized_unit_tests() {
-  local unit_programs left_out='^$'
+  local unit_programs left_out='sim_test$'
   echo "This runs the quick tests, and quarter $quarter of the others."
   if [ "$1" = tsan ]; then
     echo "Skipped the simulations and the fuzz corpora, which have only one thread."
-    left_out='sim_test$|_fuzz$'
+    left_out+='|_fuzz$'
   fi
   prepare_sanitizer "$1" && cmake --preset "$1" >/dev/null || return 1
   mapfile -t unit_programs < <(ninja -C "build/$1" -t targets all | sed -En '/^cmake_/d; s/^([a-z_]+_(test|fuzz)): phony$/\1/p' | select_quarter | grep -vE "$left_out")
   unit_programs+=(kvferry)
   short_unit_tests "$1" "${wrapper[@]}"
+}
+# Under AddressSanitizer, all simulations together take hours on two CPUs. Each week therefore has its own share of them.
+simulation_shares=32
+sanitized_simulations() {
+  local share=()
+  if [ "$quarter" != all ]; then
+    echo "This runs one in $simulation_shares of the simulations; --quarter all runs each."
+    share=(--tests-information "$((week % simulation_shares + 1)),,$simulation_shares")
+  fi
+  cmake --preset asan >/dev/null && cmake --build --preset asan -- sim_test convergence_sim_test && run_simulations asan "${share[@]}"
 }
 sanitized_system_tests() {
   local system_files
@@ -63,17 +74,17 @@ slow_tests() { build release && PYTEST_ADDOPTS="-m slow" without_large_values lo
 # Each week has seeds of its own.
 scenarios_per_week=60
 play_scenarios() {
-  build release && tests/scenarios/play $(($(date +%s) / (7 * 86400) * scenarios_per_week)) --count $scenarios_per_week
+  build release && tests/scenarios/play $((week * scenarios_per_week)) --count $scenarios_per_week
 }
 
 routes_per_week=600
 play_generated_routes() {
-  KVFERRY_BINARY=build/asan/kvferry tests/system/lua/generated_routes/play $(($(date +%s) / (7 * 86400) * routes_per_week)) --count $routes_per_week
+  KVFERRY_BINARY=build/asan/kvferry tests/system/lua/generated_routes/play $((week * routes_per_week)) --count $routes_per_week
 }
 
 trees_per_week=500
 play_generated_trees() {
-  KVFERRY_BINARY=build/asan/kvferry tests/system/routes/generated_trees/play $(($(date +%s) / (7 * 86400) * trees_per_week)) --count $trees_per_week
+  KVFERRY_BINARY=build/asan/kvferry tests/system/routes/generated_trees/play $((week * trees_per_week)) --count $trees_per_week
 }
 
 upgrade_tests() {
