@@ -364,8 +364,8 @@ void Overlay::restore(const std::string& key) {
   }
 }
 
-/// Copies the versions of the buffered items of `database` to their records. The engine may not do
-/// so, if the failed batch in its log has cleared those items.
+/// Copies the versions of the buffered items of `database` to their records. The engine does not do
+/// so if the failed batch in its log has cleared those items.
 void Overlay::restore_versions(const State& committed, std::uint32_t database) {
   KeyRange items;
   encode_space_prefix(Space::Items, database, committed.database(database).epoch, items.begin);

@@ -10,8 +10,7 @@
 namespace kvferry::durable {
 namespace {
 
-void add_version_records(const Layers& layers, std::span<const Entry* const> entries,
-                         const State& state, Batch& more) {
+void add_version_records(std::span<const Entry* const> entries, const State& state, Batch& more) {
   std::string key;
   for (const Entry* const entry : entries) {
     const std::optional<KeyParts> parts = parse_key(Space::Items, entry->key());
@@ -19,11 +18,11 @@ void add_version_records(const Layers& layers, std::span<const Entry* const> ent
         parts ? parse_item(entry->value()).value_or(StoredItem{}) : StoredItem{};
     // The records of a purged epoch would stay on disk for ever.
     if (parts && !stored.version.empty() && stored.version_epoch >= state.purged_record_epoch) {
-      encode_version_key(stored.version_epoch, *parts, key);
-      // A cleared item stays in the buffer, and must not replace the record of a later write.
-      const bool is_cleared =
-          epoch_of(entry->key()) < state.database(base::database_of(parts->key)).epoch;
-      if (!is_cleared || layers.find(key) == nullptr) {
+      // A cleared item stays in the buffer, but its version has gone with it. A record would
+      // replace that of a later write, or appear where the ring has counted none, and so is never
+      // swept.
+      if (epoch_of(entry->key()) >= state.database(base::database_of(parts->key)).epoch) {
+        encode_version_key(stored.version_epoch, *parts, key);
         more.put(key, stored.version);
       }
     }
@@ -104,7 +103,7 @@ base::Result<void> complete_table(const Layers& layers, std::span<const Entry* c
   if (!displaced) {
     return std::move(displaced).error();
   }
-  add_version_records(layers, entries, *state, more);
+  add_version_records(entries, *state, more);
   if (!state->is_exact()) {
     more.put(kStateKey, encode_state(settled(*state, *displaced)));
     more.put(kDisplacedKey, encode_displaced({state->provisional_since, *displaced}));

@@ -83,6 +83,19 @@ def test_the_records_of_a_flushed_database_go_even_with_a_node_down(tmp_path, st
         ring.wait(lambda: all(ring.report(node)["records"] == 0 for node in ring.running()), "the records are gone")
 
 
+def test_flushed_records_go_although_the_cache_is_older_than_their_table(tmp_path):
+    """A flush of most data starts a compaction, whose table gives the other database's keys their records."""
+    with TrialRing(tmp_path, engine_in_turn(0), "durable") as ring:
+        for node in ring.nodes:
+            node.edit("ring:\n", "ring:\n  sweep_interval: 1s\n")
+        with ring.client(ring.start_all().leader()) as client:
+            fill(client, {0: dict.fromkeys(WANTED[0], b"v" * 3000), 1: WANTED[1]})
+            assert pipeline(client, [("SELECT", 0), ("FLUSHDB",)]) == [b"OK", b"OK"]
+            ring.wait(lambda: len({table.parent for table in tmp_path.rglob("*.sst")}) == len(ring.nodes), "each store has a table")
+            assert pipeline(client, [("SELECT", 1), ("FLUSHDB",)]) == [b"OK", b"OK"]
+        ring.wait(lambda: all(ring.report(node)["records"] == 0 for node in ring.nodes), "the records are gone")
+
+
 def test_a_backup_and_a_copy_have_all_databases(ring, redis_server, tmp_path):
     node, server = ring.nodes[0], redis_server()
     console, url = node.peer_host + ":22222", "redis://%s:8102" % node.peer_host

@@ -255,7 +255,13 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
     for (std::size_t i = 0; found.outcome == StoreOutcome::Done &&
                             node_.state.is_current(purging->generation) && i < found.keys.size();
          ++i) {
-      if (found.keys[i].version == purging->records[i].version && !found.keys[i].is_present()) {
+      // For a key that a FLUSHDB has removed, a lookup in a durable store may return an earlier
+      // version than a listing does, or none. Both are older than the flush.
+      const Record& listed = purging->records[i];
+      const Version& version = found.keys[i].version;
+      const bool is_flushed = node_.applied_flushes.covers(listed.key, listed.version.stamp);
+      if ((version == listed.version || (is_flushed && version < listed.version)) &&
+          !found.keys[i].is_present()) {
         keys.push_back(kept.emplace_back(std::move(purging->records[i])).key);
       }
     }

@@ -435,6 +435,18 @@ TEST_P(SettlementTest, AFailedFlushKeepsAVersionThatOnlyItsItemHolds) {
   expect_complete_after_a_stop();
 }
 
+TEST_P(SettlementTest, TheVersionOfAClearedItemDoesNotComeBack) {
+  run([](Transaction& transaction) {
+    transaction.put_item("k", {.value = "1"});
+    transaction.set_version("k", "written");
+  });
+  run([](Transaction& transaction) {
+    transaction.clear_items(0);
+    EXPECT_EQ(transaction.find_version("k"), std::nullopt);
+  });
+  expect_complete_after_a_stop();
+}
+
 TEST_P(SettlementTest, AFlushEndsTheCountsAndVersionsOfUnsettledWrites) {
   SCOPED_TRACE("seed " + std::to_string(seed));
   fill();
