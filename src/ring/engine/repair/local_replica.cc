@@ -11,6 +11,17 @@
 #include "ring/model/audit.h"
 
 namespace kvferry::convergence {
+namespace {
+
+/// For a key that a FLUSHDB has removed, a lookup in a durable store may find an earlier version
+/// than a listing does, or none. Both are older than the flush.
+bool is_purgeable(const NodeContext& node, const Record& listed, const KeyState& found) {
+  const bool is_flushed = node.applied_flushes.covers(listed.key, listed.version.stamp);
+  return !found.is_present() &&
+         (found.version == listed.version || (is_flushed && found.version < listed.version));
+}
+
+}  // namespace
 
 LocalReplica::LocalReplica(NodeContext& node, UnrepairableKeys& unrepairable,
                            WriteObserver& observer)
@@ -255,13 +266,7 @@ void LocalReplica::purge(std::vector<Record> tombstones, StepDone done) {
     for (std::size_t i = 0; found.outcome == StoreOutcome::Done &&
                             node_.state.is_current(purging->generation) && i < found.keys.size();
          ++i) {
-      // For a key that a FLUSHDB has removed, a lookup in a durable store may return an earlier
-      // version than a listing does, or none. Both are older than the flush.
-      const Record& listed = purging->records[i];
-      const Version& version = found.keys[i].version;
-      const bool is_flushed = node_.applied_flushes.covers(listed.key, listed.version.stamp);
-      if ((version == listed.version || (is_flushed && version < listed.version)) &&
-          !found.keys[i].is_present()) {
+      if (is_purgeable(node_, purging->records[i], found.keys[i])) {
         keys.push_back(kept.emplace_back(std::move(purging->records[i])).key);
       }
     }
