@@ -124,8 +124,9 @@ class Presence(Pattern):
     def listen(self, client, seconds: float = 0):
         for node in client.ring.running():
             if node not in self.subscriptions and not is_struck(node):
+                # The pattern matches `del` and `expired`. One thread could not also read the `expire` event of every renewal.
                 with contextlib.suppress(OSError):
-                    self.subscriptions[node] = Subscription(client.ring, node, "PSUBSCRIBE", "__keyevent@0__:[de][ex][lp]*")
+                    self.subscriptions[node] = Subscription(client.ring, node, "PSUBSCRIBE", "__keyevent@0__:[de][ex]*[ld]")
         for node, subscription in list(self.subscriptions.items()):
             try:
                 while message := subscription.read(seconds):
