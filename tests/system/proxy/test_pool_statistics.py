@@ -63,4 +63,5 @@ def test_a_scrape_of_a_thousand_pools_takes_memory_in_proportion(kvferry, memcac
     assert text.count(b"\nkvferry_backend_request_duration_seconds_count{") == 1000
     assert len(json.loads(page(admin, "/stats.json"))["listeners"]) == 1000
     assert page(admin, "/metrics").count(b"\n") == text.count(b"\n")
-    assert IS_SANITIZED or (server.process.peak_rss_kb() - before) * 1024 <= 3 * len(text)
+    # The resident memory moves in steps of 2 MiB, and an idle server may just have returned one such step.
+    assert IS_SANITIZED or (server.process.peak_rss_kb() - before - 2048) * 1024 <= 3 * len(text)

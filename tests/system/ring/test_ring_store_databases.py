@@ -91,7 +91,7 @@ def test_flushed_records_go_although_the_cache_is_older_than_their_table(tmp_pat
         with ring.client(ring.start_all().leader()) as client:
             fill(client, {0: dict.fromkeys(WANTED[0], b"v" * 3000), 1: WANTED[1]})
             assert pipeline(client, [("SELECT", 0), ("FLUSHDB",)]) == [b"OK", b"OK"]
-            ring.wait(lambda: len({table.parent for table in tmp_path.rglob("*.sst")}) == len(ring.nodes), "each store has a table")
+            ring.wait(lambda: len({table.parent for table in tmp_path.rglob("*.sst")}) == len(ring.nodes), "all have a table")
             assert pipeline(client, [("SELECT", 1), ("FLUSHDB",)]) == [b"OK", b"OK"]
         ring.wait(lambda: all(ring.report(node)["records"] == 0 for node in ring.nodes), "the records are gone")
 
