@@ -171,8 +171,7 @@ class ScriptedKvferry(Kvferry):
             argv += ["-l", each]
         self.process = Process(argv, self.folder / "kvferry.log", env={**os.environ, **(env or {})})
         try:
-            # The largest Lua files need seconds of CPU time, which a busy machine spreads out.
-            wait_for(self._has_started, 4 * START_SECONDS, "kvferry logs its listeners")
+            wait_for(self._has_started, START_SECONDS, "kvferry logs its listeners")
             assert "io=%s" % {"uring": "io_uring"}.get(io, io) in self.log(), self.log()[:1000]
         except BaseException:
             self.process.kill()

@@ -34,10 +34,11 @@ function mcp_config_routes(pools)
     mcp.attach(mcp.CMD_MD, fastest("one", { pools[1] }))
 end
 """
+# Lua copies each repetition separately, and a sanitizer checks each copy, so the strings are made in two steps.
 TENANTS = """
 local function tenants()
     local all = {}
-    for n = 1, 100 do all[n] = ("x"):rep(1 << 20) end
+    for n = 1, 100 do all[n] = ("x"):rep(1 << 10):rep(1 << 10) end
     return all
 end
 function mcp_config_pools() %s end
