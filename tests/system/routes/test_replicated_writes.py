@@ -95,6 +95,88 @@ def test_a_pop_through_another_proxy_does_not_overtake_the_push_that_woke_it(kvf
         assert "jobs" not in wait_equal(routed.direct("a"), routed.direct("b"))
 
 
+@EACH_ROUTE
+@pytest.mark.parametrize("version", [2, 3])
+@pytest.mark.parametrize("push, pop", [
+    (["WATCH job", "MULTI", "LPUSH jobs late", "EXEC"], "BRPOP jobs 5"),
+    (["WATCH job", "MULTI", "RPUSH jobs late late stays late", "EXEC"], "BLMPOP 5 1 jobs LEFT COUNT 2"),
+    (["WATCH job", "MULTI", "ZADD jobs 1 late 2 next 3 stays", "EXEC"], "BZMPOP 5 1 jobs MIN COUNT 2"),
+    ([("EVAL", "return redis.call('ZADD', KEYS[1], math.random(9), 'late')", 1, "jobs")], "BZPOPMAX jobs 5"),
+    (["BLMOVE waiting jobs LEFT LEFT 5"], "BLMOVE jobs taken LEFT LEFT 5")], ids=lambda each: str(each)[:8])
+def test_an_element_that_arrives_after_its_pop_is_removed(kvferry, redis_route, redis_wire, route, version, push, pop):
+    routed, is_overtaken = redis_route(route), threading.Event()
+    routed.client.value("RPUSH", "waiting", "late")
+    wait_equal(routed.direct("a"), routed.direct("b"))
+    second, consumer = routed.servers["b"], routed.connect(version=version)
+    with Relay(second, b"late", lambda: is_overtaken.wait(30), 1) as relay:
+        producer = redis_wire(kvferry(routed.config(route).replace(second.address + ":", "127.0.0.1:%d:" % relay.port)).port())
+        send_all(consumer, pop)
+        wait_blocked(routed.direct("a"))
+        send_all(producer, *push)
+        assert b"late" in consumer.receive_reply()
+        wait_for(lambda: redis_route_files.calls_of(second, "zrem") or redis_route_files.calls_of(second, "lrem"), 10,
+                 "the pop has reached the second child")
+        is_overtaken.set()
+        assert not any(producer.receive_reply().startswith(b"-") for _ in push)
+        pushes = 3 if "MOVE" in pop else 2
+        wait_for(lambda: sum(redis_route_files.calls_of(second, name) for name in ("lpush", "rpush", "zadd")) == pushes, 10,
+                 "the push has reached the second child")
+        wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+@EACH_ROUTE
+@pytest.mark.parametrize("push, pop, look", [
+    ("RPUSH tokens t", "BLPOP tokens 1", "lpos"), ("ZADD tokens 1 t", "BZPOPMIN tokens 1", "zrank")])
+def test_a_new_child_keeps_an_old_token_that_is_put_back(redis_route, route, push, pop, look):
+    routed = redis_route(route)
+    pipeline(routed.direct("a"), push)
+    assert pipeline(routed.client, pop, push)[1] == 1
+    wait_for(lambda: redis_route_files.calls_of(routed.servers["b"], look) == 3, 10, "the last look has been taken")
+    assert "tokens" in wait_equal(routed.direct("a"), routed.direct("b"))
+
+
+def test_pops_cause_no_looks_on_an_equal_child_and_three_each_on_a_new_one(redis_route):
+    routed = redis_route(ALLSYNC)
+    first, second, count = routed.direct("a"), routed.servers["b"], 500
+    for pushing in (routed.client, first):
+        pushing.value("RPUSH", "jobs", *range(count))
+        assert redis_route_files.calls_of(second, "lpos") == 0
+        assert pipeline(routed.client, *["BLPOP jobs 1"] * count) == [[b"jobs", b"%d" % number] for number in range(count)]
+    wait_for(lambda: redis_route_files.calls_of(second, "lpos") == 3 * count, 10, "the old jobs have been looked for")
+    assert redis_route_files.calls_of(routed.servers["a"], "lpos") == 0
+
+
+def test_the_looks_for_a_late_element_outlast_a_reload_and_let_the_process_end(redis_route):
+    routed = redis_route(ALLSYNC)
+    routed.direct("a").value("RPUSH", "jobs", "one", "two")
+    assert routed.client.value("BLPOP", "jobs", 1) == [b"jobs", b"one"]
+    routed.reload("{allfirst: {children: [a, b]}}")
+    wait_for(lambda: redis_route_files.calls_of(routed.servers["b"], "lpos") == 3, 10, "the old route has taken its looks")
+    assert routed.client.value("BLPOP", "jobs", 1) == [b"jobs", b"two"]
+    routed.client.close()
+    assert routed.proxy.process.terminate() == 0
+
+
+@pytest.mark.parametrize("name", ["allsync", "allfirst", "allfastest", "allmajority", "split"])
+def test_concurrent_workers_leave_no_job_on_the_second_child(kvferry, redis_route, redis_wire, name):
+    route = ROUTES[name]
+    routed = redis_route(route)
+    ports = [routed.port, kvferry(routed.config(route)).port()]
+
+    def work(number: int):
+        client = redis_wire(ports[number // 4])
+        for job in range(300):
+            if number < 4:
+                assert client.value("BRPOP", "jobs", 30)
+            else:
+                pipeline(client, "WATCH job", "MULTI", "LPUSH jobs %d-%d" % (number, job), "EXEC")
+
+    with ThreadPoolExecutor(8) as clients:
+        list(clients.map(work, range(8)))
+    wait_for(lambda: redis_route_files.calls_of(routed.servers["b"], "lpush") == 1200, 10, "the second child has had all jobs")
+    assert wait_equal(routed.direct("a"), routed.direct("b")) == {}
+
+
 @pytest.mark.parametrize("add", [
     ["XADD s * f %s"], ["MULTI", "XADD other * f v", "XADD s MAXLEN 99 * f %s", "EXEC"]], ids=["alone", "transaction"])
 @pytest.mark.parametrize("is_new", [False, True])

@@ -221,11 +221,14 @@ void RedisCopy::add_list_pop(const redis::Command& command, Words words, std::st
   }
 }
 
+/// Each member gets its own command, whose reply tells whether a child had it.
 void RedisCopy::add_sorted_pop(std::string_view reply) {
   if (const Texts parts = elements_of(reply); parts.size() >= 2) {
-    Texts effect = {"ZREM", resp::first_text_in(parts[0]).value_or("")};
-    append_first_texts(parts[1], effect);
-    add(effect);
+    Texts popped;
+    append_first_texts(parts[1], popped);
+    for (const std::string_view member : popped) {
+      add({"ZREM", resp::first_text_in(parts[0]).value_or(""), member});
+    }
   }
 }
 

@@ -14,7 +14,9 @@
 #include "core/request/key_effect.h"
 #include "proxy/route/bridge/memcache_op.h"
 #include "proxy/route/final_error.h"
+#include "proxy/route/replicas/late_removal.h"
 #include "proxy/route/replicas/script_calls.h"
+#include "proxy/route/replicas/stream_order.h"
 
 namespace kvferry::route {
 namespace {
@@ -416,20 +418,24 @@ void ReplicatingRoute::send_effect(RouteRun& run) {
   run.context().reply(0).keep();  // A child may reuse the buffer that the reply lies in.
   if (has_effect && replication_.quorum == Quorum::All && effect.is_redis() &&
       adds_stream_entry(effect.redis()->ask())) {
-    send_in_stream_order(run);
+    // Only a route that waits for all children lets an entry wait, because the client's later
+    // requests must wait too.
+    run.hold_until_settled();
+    send_through<StreamOrder>(run, stream_orders_);
+  } else if (has_effect && run.is_blocking()) {
+    send_through<LateRemoval>(run, late_removals_);
   }
   confirm(run);
 }
 
-/// Sends the queued effect. Only a route that waits for all children lets it wait, because the
-/// client's later requests must wait too.
-void ReplicatingRoute::send_in_stream_order(RouteRun& run) {
-  run.hold_until_settled();
+/// Sends the queued effect.
+template <typename Route>
+void ReplicatingRoute::send_through(RouteRun& run, EffectRoutes& routes) {
   for (std::uint32_t i = 1; i < run.child_count(); ++i) {
-    if (stream_orders_.size() < i) {
-      stream_orders_.push_back(std::make_unique<StreamOrder>(setup(), children()[i]));
+    if (routes.size() < i) {
+      routes.push_back(std::make_unique<Route>(setup(), children()[i]));
     }
-    run.context().set_target(i, *stream_orders_[i - 1]);
+    run.context().set_target(i, *routes[i - 1]);
   }
   run.context().send_now(false);
   for (std::uint32_t i = 1; i < run.child_count(); ++i) {

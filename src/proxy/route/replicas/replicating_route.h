@@ -23,9 +23,9 @@
 #include <string>
 #include <vector>
 
+#include "proxy/route/replicas/effect_route.h"
 #include "proxy/route/replicas/key_share.h"
 #include "proxy/route/replicas/redis_copy.h"
-#include "proxy/route/replicas/stream_order.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {
@@ -71,6 +71,9 @@ class ReplicatingRoute : public WaitingRoute {
   bool is_copied(const request::RouteRequest& request) const;
 
  private:
+  /// One for each child but the first. They are made at their first use.
+  using EffectRoutes = std::vector<std::unique_ptr<EffectRoute>>;
+
   void start(RouteRun& run) final;
   void on_wait_over(RouteRun& run) final;
 
@@ -87,7 +90,8 @@ class ReplicatingRoute : public WaitingRoute {
   void send_to_first(RouteRun& run);
   void send_special(RouteRun& run);
   void send_effect(RouteRun& run);
-  void send_in_stream_order(RouteRun& run);
+  template <typename Route>
+  void send_through(RouteRun& run, EffectRoutes& routes);
   void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
   void confirm(RouteRun& run);
   bool is_confirmed(RouteRun& run) const;
@@ -99,8 +103,8 @@ class ReplicatingRoute : public WaitingRoute {
   bool has_bridge_;                                  // A child may refuse even a plain command.
   BatchRule batch_rule_{.child = {.target = this}};  // It takes its own batches, as a pool would.
   RedisCopy copy_{replication_.share};
-  /// One for each child but the first. They are made at their first use.
-  std::vector<std::unique_ptr<StreamOrder>> stream_orders_;
+  EffectRoutes stream_orders_;
+  EffectRoutes late_removals_;
 };
 
 }  // namespace kvferry::route

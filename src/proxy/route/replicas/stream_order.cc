@@ -16,8 +16,6 @@
 namespace kvferry::route {
 namespace {
 
-constexpr std::size_t kFirstChild = 0;
-constexpr std::size_t kOtherChild = 1;
 constexpr std::size_t kReplySlot = 0;
 constexpr std::size_t kEffectSlot = 1;
 /// A server's error for an id that its stream has passed has these words.
@@ -67,23 +65,19 @@ struct StreamOrder::Queue : std::multimap<std::pair<std::string, EntryId>, net::
 
 namespace {
 
-class StreamOrderRun final : public StepRun {
+class StreamOrderRun final : public EffectRun<StreamOrderRun> {
  public:
-  StreamOrderRun(StepRoute& route, StreamOrder::Queue& queue) : StepRun(route), queue_(queue) {}
+  StreamOrderRun(StepRoute& route, StreamOrder::Queue& queue) : EffectRun(route), queue_(queue) {}
 
  private:
+  friend EffectRun;
+
   /// The first new entry of one stream.
   struct Addition {
     std::string key;
     std::string id;
     bool creates_stream = false;
   };
-  using Step = void (StreamOrderRun::*)();
-
-  bool step() override {
-    (this->*(next_ == nullptr ? &StreamOrderRun::start : std::exchange(next_, nullptr)))();
-    return next_ != nullptr;
-  }
 
   void start() {
     std::set<std::string> keys;
@@ -111,7 +105,7 @@ class StreamOrderRun final : public StepRun {
   void take_next_stream() {
     if (additions_.empty()) {
       forward(kOtherChild, kEffectSlot);
-      next_ = &StreamOrderRun::on_effect_reply;
+      then(&StreamOrderRun::on_effect_reply);
       return;
     }
     current_ = std::move(additions_.back());
@@ -119,7 +113,7 @@ class StreamOrderRun final : public StepRun {
     place_ = queue_.emplace(std::pair(current_.key, entry_id_of(current_.id)), &wake_);
     send_words(kFirstChild, kReplySlot,
                {"XREVRANGE", current_.key, current_.id, "-", "COUNT", "2"});
-    next_ = &StreamOrderRun::on_earlier_entries;
+    then(&StreamOrderRun::on_earlier_entries);
   }
 
   void on_earlier_entries() {
@@ -152,12 +146,12 @@ class StreamOrderRun final : public StepRun {
 
   void poll_after(base::Millis pause) {
     sleep(pause);
-    next_ = &StreamOrderRun::poll;
+    then(&StreamOrderRun::poll);
   }
 
   void poll() {
     send_words(kOtherChild, kReplySlot, {"XINFO", "STREAM", current_.key});
-    next_ = &StreamOrderRun::on_last_id;
+    then(&StreamOrderRun::on_last_id);
   }
 
   void on_last_id() {
@@ -198,7 +192,7 @@ class StreamOrderRun final : public StepRun {
     current_ = std::move(unconfirmed_.back());
     unconfirmed_.pop_back();
     send_words(kOtherChild, kReplySlot, {"XRANGE", current_.key, current_.id, current_.id});
-    next_ = &StreamOrderRun::on_other_entry;
+    then(&StreamOrderRun::on_other_entry);
   }
 
   void on_other_entry() {
@@ -207,7 +201,7 @@ class StreamOrderRun final : public StepRun {
       return;
     }
     send_words(kFirstChild, kReplySlot, {"XRANGE", current_.key, current_.id, current_.id});
-    next_ = &StreamOrderRun::on_first_entry;
+    then(&StreamOrderRun::on_first_entry);
   }
 
   void on_first_entry() {
@@ -224,7 +218,6 @@ class StreamOrderRun final : public StepRun {
   StreamOrder::Queue& queue_;
   StreamOrder::Queue::iterator place_;
   net::Task wake_{net::Task::Callback::to<&StreamOrderRun::on_wake>(this)};
-  Step next_ = nullptr;
   std::vector<Addition> additions_;
   std::vector<Addition> unconfirmed_;
   Addition current_;
@@ -245,12 +238,7 @@ bool adds_stream_entry(const request::RedisCommandOrBlock& ask) {
 }
 
 StreamOrder::StreamOrder(const RouteSetup& setup, const RouteChild& other)
-    : StepRoute({.loop = setup.loop,
-                 .calls = setup.calls,
-                 .host = setup.host,
-                 .children = {setup.children.front(), other}},
-                kOtherChild),
-      queue_(std::make_unique<Queue>()) {}
+    : EffectRoute(setup, other), queue_(std::make_unique<Queue>()) {}
 
 StreamOrder::~StreamOrder() = default;
 

@@ -19,7 +19,7 @@
 #include <memory>
 
 #include "core/base/clock.h"
-#include "proxy/route/tiers/step_route.h"
+#include "proxy/route/replicas/effect_route.h"
 
 namespace kvferry::route {
 
@@ -30,7 +30,7 @@ inline constexpr base::Millis kStreamAbsenceMax{100};
 /// Returns whether `ask` has an XADD.
 bool adds_stream_entry(const request::RedisCommandOrBlock& ask);
 
-class StreamOrder final : public StepRoute {
+class StreamOrder final : public EffectRoute {
  public:
   /// `setup` is that of the replicating route, which must hold each request until it is answered.
   StreamOrder(const RouteSetup& setup, const RouteChild& other);
