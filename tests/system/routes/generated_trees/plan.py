@@ -4,7 +4,7 @@ import random
 from dataclasses import dataclass, replace
 
 from generated_trees.memcache_recipes import MemcacheRequests
-from generated_trees.redis_recipes import GROUPS, SUBSCRIPTIONS, WAITS, RedisRequests
+from generated_trees.redis_recipes import GROUPS, SUBSCRIPTIONS, WAITS, RedisRequests, commands_of
 from generated_trees.trees import REPLICATING, Node, draw_tree
 
 
@@ -150,7 +150,10 @@ class _Steps:
             return self._one_by_one()
         steps = [self._send(self._pipeline(2, key)), self._send([("WATCH", key), self._requests.read(key)])]
         if chance.random() < 0.35:
-            steps.append(Send(1 - self._client, self._pipeline(1, key, has_keys=True)))
+            others = self._pipeline(1, key, has_keys=True)
+            # PERSIST renews the limit of a `ttl` route. That ends a watch, while one server may have no TTL to remove.
+            if not (self._plan.tree.has("ttl") and any("PERSIST" in words for each in others for words in commands_of(each))):
+                steps.append(Send(1 - self._client, others))
         return steps + [self._send([self._requests.transaction(key), self._requests.read(key)])]
 
     def _scan(self) -> list:
