@@ -114,8 +114,9 @@ def test_an_element_that_arrives_after_its_pop_is_removed(kvferry, redis_route, 
         wait_blocked(routed.direct("a"))
         send_all(producer, *push)
         assert b"late" in consumer.receive_reply()
-        wait_for(lambda: redis_route_files.calls_of(second, "zrem") or redis_route_files.calls_of(second, "lrem"), 10,
-                 "the pop has reached the second child")
+        others = [server for name, server in routed.servers.items() if name != "a"]
+        wait_for(lambda: all(any(redis_route_files.calls_of(each, name) for name in ("zrem", "lrem")) for each in others), 10,
+                 "the pop has reached the other children")
         is_overtaken.set()
         assert not any(producer.receive_reply().startswith(b"-") for _ in push)
         pushes = 3 if "MOVE" in pop else 2
@@ -266,13 +267,15 @@ def test_waiting_stream_entries_are_answered_after_a_reload_or_the_death_of_the_
 
 
 def test_the_polls_for_a_stream_entry_do_not_grow_with_the_producers(redis_route, redis_wire):
-    routed = redis_route(ALLSYNC)
-    producers = [redis_wire(routed.port) for _ in range(200)]
+    """There is one worker, because an entry polls without a pause for as long as another worker holds up the one before it."""
+    routed = redis_route(ALLSYNC, workers=1)
+    producers, begun = [redis_wire(routed.port) for _ in range(200)], time.monotonic()
     for producer in producers:
         send_all(producer, *["XADD s * f v"] * 5)
     assert not any(producer.receive_reply().startswith(b"-") for producer in producers * 5)
+    queued_polls = len(producers) * (time.monotonic() - begun) / 0.1  # A queued entry polls every 100 ms.
     assert len(wait_equal(routed.direct("a"), routed.direct("b"))["s"][0]) == 1000
-    assert redis_route_files.calls_of(routed.servers["b"], "xinfo|stream") < 10 * 1000
+    assert redis_route_files.calls_of(routed.servers["b"], "xinfo|stream") < 2 * 1000 + queued_polls
 
 
 def test_a_stream_entry_waits_only_once_for_a_child_that_lacks_the_earlier_ones(redis_route):
