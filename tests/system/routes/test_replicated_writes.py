@@ -147,6 +147,18 @@ def test_pops_cause_no_looks_on_an_equal_child_and_three_each_on_a_new_one(redis
     assert redis_route_files.calls_of(routed.servers["a"], "lpos") == 0
 
 
+def test_a_late_element_is_not_removed_while_the_first_child_is_dead(redis_route):
+    routed = redis_route(ALLSYNC)
+    second = routed.servers["b"]
+    routed.direct("a").value("RPUSH", "jobs", "one")
+    assert routed.client.value("BLPOP", "jobs", 1) == [b"jobs", b"one"]
+    wait_for(lambda: redis_route_files.calls_of(second, "lrem"), 10, "the pop has reached the second child")
+    routed.servers["a"].kill()
+    routed.direct("b").value("RPUSH", "jobs", "one")
+    wait_for(lambda: redis_route_files.calls_of(second, "lpos") == 3, 10, "the last look has been taken")
+    assert contents(routed.direct("b")) == {"jobs": [b"one"]}
+
+
 def test_the_looks_for_a_late_element_outlast_a_reload_and_let_the_process_end(redis_route):
     routed = redis_route(ALLSYNC)
     routed.direct("a").value("RPUSH", "jobs", "one", "two")
