@@ -195,6 +195,10 @@ struct PoolConfig {
   DurableOptions durable{};
 
   bool is_redis() const noexcept { return protocol == PoolProtocol::Redis; }
+  /// Extends backend::holds_cache() to stores and rings.
+  bool holds_cache() const noexcept {
+    return !is_ring() && !durable.is_on() && backend::holds_cache(options);
+  }
   const Secret& server_password() const noexcept {
     return server_auth.is_set() ? server_auth : redis_auth;
   }

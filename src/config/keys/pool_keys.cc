@@ -292,6 +292,17 @@ constexpr Key<Pool> kOurKeys[] = {
       [](const PoolConfig& pool, const Writer& writer) {
         return write_tls(pool.options.tls, writer);
       }}},
+    {{.name = "cache",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Whether a Redis pool is [a cache](../proxy.md#data-and-caches), any of whose keys "
+             "may vanish. A memcached pool always is one.",
+      .scope = Scope::Servers,
+      .lua = InLua::Accepted},
+     {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::is_declared_cache>,
+      [](const PoolConfig& pool, const Writer& writer) {
+        return pool.is_redis() ? writer.value(pool.options.is_declared_cache) : YamlValue();
+      }}},
     {{.name = "on_down",
       .type = ValueType::Enum,
       .default_text = "keep",

@@ -166,6 +166,7 @@ inline constexpr std::uint32_t kUploadLinksMax = 8;
 struct PoolOptions {
   std::string name;
   Protocol protocol = Protocol::Memcached;
+  bool is_declared_cache = false;  // See holds_cache().
   placement::PlacementOptions placement;
   std::vector<placement::ServerOptions> servers;  // In configuration order.
 
@@ -224,6 +225,12 @@ struct PoolOptions {
 
   friend bool operator==(const PoolOptions&, const PoolOptions&) = default;
 };
+
+/// Returns whether any key of the pool may vanish at any time. Otherwise the pool holds data, which
+/// kvferry never deletes, hides or diverts by itself.
+inline bool holds_cache(const PoolOptions& options) {
+  return options.protocol == Protocol::Memcached || options.is_declared_cache;
+}
 
 /// Returns whether workers may use a failed backend again as soon as it replies. Otherwise the
 /// control thread decides when.

@@ -104,6 +104,7 @@ struct FailoverSpec {
   Sticky sticky = Sticky::Off;
   std::string salt{};  // Changes the order that Sticky::Host derives from the host name.
   bool deletes_until_found = false;  // A delete that finds nothing goes on.
+  bool has_same_data = false;        // The children are ways to the same keys.
   std::uint8_t error_classes = kAllErrorClasses;
   double budget = 1;  // The share of requests that may fail over.
   std::uint32_t budget_burst = 1000;
@@ -184,6 +185,10 @@ struct RouteSpec {
   std::vector<double> weights;  // Hash and sticky Failover: empty, or a fraction for each child.
   bool knows_routing_prefix = false;  // Rename, Prefixes: key prefixes come after a routing prefix.
   FillOptions fill;                   // WarmUp, Levels.
+  bool trusts_scripts = false;        // Rename, WarmUp: scripts use only the keys that they declare.
+  /// WarmUp and the routes that replicate: the longest lifetime of what they write, in seconds. 0
+  /// means no limit.
+  std::uint32_t write_ttl_max = 0;
 
   // The options of one kind each.
   FailoverSpec failover;
