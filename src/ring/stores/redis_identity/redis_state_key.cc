@@ -3,6 +3,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "core/protocol/resp/request_writer.h"
 #include "ring/stores/redis/redis_scripts.h"
 #include "ring/stores/redis_identity/redis_gauge.h"
 #include "ring/stores/resp_text.h"

@@ -6,6 +6,7 @@
 
 #include "config/syntax/secret.h"
 #include "config/syntax/source.h"
+#include "config/syntax/yaml_tree.h"
 #include "core/base/whole_file.h"
 
 namespace kvferry::runtime {
