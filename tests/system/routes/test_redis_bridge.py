@@ -99,7 +99,10 @@ def test_clients_of_redis_on_memcached(both, redis_wire, wire):
     direct.ask(b"get a b\r\n", value_reply("a", b"1") + value_reply("b", b"2") + b"END\r\n")
     assert client.value("MGET", "a", "none", "b") == [b"1", None, b"2"]
     assert client.value("SET", "a", "x", "NX") is None and client.value("SET", "a", "5", "XX", "EX", 100) == b"OK"
-    assert client.value("INCRBY", "a", 7) == 12 and client.value("DECR", "a") == 11 and client.value("INCR", "new") == 1
+    assert client.value("INCRBY", "a", 7) == 12 and client.value("INCR", "new") == 1
+    for words in (("DECR", "a"), ("DECRBY", "a", 3), ("INCRBY", "a", -3), ("DECR", "none")):
+        assert "the bridge route refuses" in str(client.value(*words))
+    assert client.value("MGET", "a", "none") == [b"12", None] and client.value("DECRBY", "a", -1) == 13
     assert client.value("SETNX", "a", "x") == 0 and client.value("EXISTS", "a", "b", "none") == 2
     assert client.value("EXPIRE", "a", 100) == 1 and client.value("EXPIRE", "none", 100) == 0
     assert client.value("DEL", "a", "b", "none") == 2 and client.value("GET", "a") is None

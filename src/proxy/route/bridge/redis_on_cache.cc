@@ -154,7 +154,8 @@ CommandRefusal write_store(const request::RouteCommand& command, base::WallTime 
   return {};
 }
 
-/// Translates INCR, DECR and their variants. memcached's counters are unsigned, so they stop at 0.
+/// Translates the commands that raise a counter. memcached's decrement stops at 0, and pads the
+/// value with spaces.
 CommandRefusal write_count(const request::RouteCommand& command, std::string& line) {
   const Words words = command.words();
   std::int64_t change = 1;
@@ -163,10 +164,14 @@ CommandRefusal write_count(const request::RouteCommand& command, std::string& li
     return {std::string(kNotANumber)};
   }
   const redis::CommandId id = command.command().id;
-  const bool is_less = (id == redis::Id::Decr || id == redis::Id::Decrby) != (change < 0);
-  const std::string amount = std::to_string(change < 0 ? -change : change);
-  line.assign("ma ").append(words[1]).append(" v N0 J").append(is_less ? "0" : amount);
-  line.append(" D").append(amount).append(is_less ? " MD\r\n" : " MI\r\n");
+  change = id == redis::Id::Decr || id == redis::Id::Decrby ? -change : change;
+  if (change < 0) {
+    return untranslatable("ERR kvferry: the bridge route refuses '" + std::string(command.name()) +
+                          "', because memcached cannot count below 0; keep this counter in Redis");
+  }
+  const std::string amount = std::to_string(change);
+  line.assign("ma ").append(words[1]).append(" v N0 J").append(amount);
+  line.append(" D").append(amount).append(" MI\r\n");
   return {};
 }
 
