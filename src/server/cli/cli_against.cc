@@ -48,7 +48,9 @@ base::Result<std::vector<config::Problem>> compare_placements(const config::Mode
                         .where = {.file = file},
                         .pool = move.pool,
                         .message = move.text,
-                        .hint = std::string(is_harmful ? runtime::kKeyMoveHint : "")});
+                        .hint = std::string(move.hides_data ? runtime::kDataMoveHint
+                                            : is_harmful    ? runtime::kKeyMoveHint
+                                                            : "")});
   }
   return problems;
 }

@@ -334,6 +334,7 @@ std::unique_ptr<ScriptControl> Server::make_scripts() {
           [this](const ScriptPools::RequestedPools& pools) {
             return pools_.open_script_pools(pools);
           },
+      .check_pools = [this](const PlacedPools& pools) { return view_.check_scripts(pools); },
       .on_loaded = [this](const std::string& text,
                           PlacedPools pools) { view_.on_scripts(text, std::move(pools)); },
       .tls_monitor = control_.tls.get()});
@@ -439,6 +440,9 @@ base::Result<void> Server::load_and_apply() {
     return allowed;
   }
   if (auto allowed = ring_.check_reloadable(next->node); !allowed) {
+    return allowed;
+  }
+  if (auto allowed = view_.check_configuration(*next); !allowed) {
     return allowed;
   }
   if (auto prepared = ring_.prepare_store(next->node, next->model); !prepared) {

@@ -1,5 +1,6 @@
 #include "server/runtime/fleet/configuration_view.h"
 
+#include <algorithm>
 #include <fmt/format.h>
 #include <utility>
 
@@ -33,6 +34,19 @@ void ConfigurationView::on_configuration(const Configuration& next) {
 
 void ConfigurationView::on_scripts(const std::string& text, PlacedPools pools) {
   replace(scripts_, text, std::move(pools));
+}
+
+base::Result<void> ConfigurationView::check(const Part& part, const PlacedPools& pools) {
+  if (std::ranges::none_of(pools, &PlacedPool::holds_data)) {
+    return {};
+  }
+  for (const KeyMove& move : find_key_moves(part.pools, pools)) {
+    if (move.hides_data) {
+      return base::Error(base::ErrorCode::InvalidInput,
+                         fmt::format("pool '{}': {}; {}", move.pool, move.text, kDataMoveHint));
+    }
+  }
+  return {};
 }
 
 void ConfigurationView::replace(Part& part, const std::string& text, PlacedPools pools) {

@@ -1,5 +1,6 @@
 // ConfigurationView follows the configurations and scripts that a server applies. It reports their
-// digests, and warns when one of them takes keys from a server that stays.
+// digests, and notices when one of them takes keys from a server that stays. That is a warning for
+// a cache, and an error for data.
 //
 // Threads: control.
 #pragma once
@@ -23,6 +24,13 @@ class ConfigurationView {
 
   /// Forgets the warnings of the previous reload.
   void begin_reload();
+  /// These fail if the running pools cannot be replaced without hiding data.
+  base::Result<void> check_configuration(const Configuration& next) const {
+    return check(files_, placed_pools_of(next.model));
+  }
+  base::Result<void> check_scripts(const PlacedPools& pools) const {
+    return check(scripts_, pools);
+  }
   /// Call this before the pools of `next` replace the running ones.
   void on_configuration(const Configuration& next);
   /// `text` describes the scripts that are now in force, and holds no secret.
@@ -49,6 +57,7 @@ class ConfigurationView {
     std::string warnings{};
   };
 
+  static base::Result<void> check(const Part& part, const PlacedPools& pools);
   void replace(Part& part, const std::string& text, PlacedPools pools);
   std::shared_ptr<const topology::Layout> layout_of(const PlacedPool& pool) const;
 

@@ -115,7 +115,7 @@ KeyMove compare_pools(const PlacedPool& before, const PlacedPool& after,
   }
   const placement::MovedShare share = placement::moved_share(*from, *to);
   return {after.name, share_text(share) + (assumption.empty() ? "" : ", if " + assumption),
-          share.from_staying > 0};
+          share.from_staying > 0, share.from_staying > 0 && before.holds_data && after.holds_data};
 }
 
 using PoolsByName = std::map<std::string_view, const PlacedPool*>;

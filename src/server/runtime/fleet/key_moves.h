@@ -18,11 +18,16 @@ inline constexpr std::string_view kKeyMoveCode = "W80";
 inline constexpr std::string_view kKeyMoveHint =
     "clients miss those keys, and their old values return if the change is undone; "
     "'kvferry pool resize' moves them, and a server that replaces another must take its name";
+/// The hint about a KeyMove with `hides_data`.
+inline constexpr std::string_view kDataMoveHint =
+    "a reload is refused, because the pool holds data that clients would no longer find; "
+    "'kvferry pool resize' moves the keys, and a restart accepts the file as it is";
 
 struct KeyMove {
   std::string pool{};
   std::string text{};  // Such as "0 % of the keys get another server".
   bool leaves_staying_server = false;
+  bool hides_data = false;  // It does, and the pool holds data before and after.
 };
 
 /// Returns the servers that a running pool has discovered, or null.

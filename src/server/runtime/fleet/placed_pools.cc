@@ -26,7 +26,8 @@ PlacedPool placed_pool(std::string name, std::string keeper, const backend::Pool
   PlacedPool pool{.name = std::move(name),
                   .keeper = std::move(keeper),
                   .kind = options.topology.kind,
-                  .options = options.placement};
+                  .options = options.placement,
+                  .holds_data = !backend::holds_cache(options)};
   for (const placement::ServerOptions& server : options.servers) {
     pool.owners.push_back(owner_of_server(server));
   }
@@ -143,6 +144,7 @@ PlacedPools placed_pools_of(const config::Model& model) {
   for (const config::PoolConfig& pool : model.pools) {
     if (pool.has_servers()) {
       pools.push_back(placed_pool(pool.name, pool.name, pool.options));
+      pools.back().holds_data &= pool.dialect == config::Dialect::Kvferry;
     }
   }
   const AddressesByPool addresses = addresses_by_pool(pools);

@@ -30,7 +30,8 @@ struct PlacedPool {
   backend::TopologyKind kind = backend::TopologyKind::Fixed;
   placement::PlacementOptions options{};
   std::vector<PlacedOwner> owners{};
-  bool is_route = false;  // Its name then changes when an earlier route is added or removed.
+  bool is_route = false;    // Its name then changes when an earlier route is added or removed.
+  bool holds_data = false;  // It is false in twemproxy's dialect, whose lists may change freely.
 };
 
 using PlacedPools = std::vector<PlacedPool>;

@@ -85,16 +85,20 @@ base::Result<std::shared_ptr<ScriptControl::Load>> ScriptControl::begin(std::siz
   if (!loaded) {
     return base::Error(loaded.error().code(), "ERROR: " + loaded.error().text());
   }
+  auto load = std::make_shared<Load>();
+  load->pools = placed_pools_of(loaded->value);
   if (const auto pools = lua::redis_pools_in(loaded->value); !pools.empty()) {
-    if (auto opened = setup_.open_pools(pools); !opened) {
+    base::Result<void> opened = setup_.check_pools(load->pools);
+    if (opened) {
+      opened = setup_.open_pools(pools);
+    }
+    if (!opened) {
       config_.revert();
       return base::Error(opened.error().code(), "ERROR: " + opened.error().text());
     }
   }
-  auto load = std::make_shared<Load>();
   load->scripts = std::move(loaded).value();
   load->public_text = public_sources + public_text_of(load->scripts.value);
-  load->pools = placed_pools_of(load->scripts.value);
   load->for_workers.files = std::move(load->scripts.files);
   load->for_workers.value = std::move(load->scripts.value);
   load->for_workers.limits.active_max = share_of(load->scripts.active_request_limit, workers);

@@ -46,6 +46,8 @@ class ScriptControl final : private lua::ConfigHost {
     std::function<bool(std::string_view words, std::string& out)> compose_stats;
     /// Opens Redis pools, and publishes them to the workers.
     std::function<base::Result<void>(const std::vector<lua::ConfigValue::RedisPool>&)> open_pools;
+    /// Fails if the pools of a load must not replace those in force.
+    std::function<base::Result<void>(const PlacedPools& pools)> check_pools;
     /// Runs when a load has come into force. `text` describes it, and holds no secret.
     std::function<void(const std::string& text, PlacedPools pools)> on_loaded;
     net::TlsMonitor* tls_monitor = nullptr;
