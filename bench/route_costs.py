@@ -29,12 +29,12 @@ class Row(NamedTuple):
     workers: int = 1
 
 
-WARMUP, LEVELS = "{warmup: {cold: a, warm: b}}", "{levels: {l1: a, l2: b, ttl: 300}}"
+WARMUP, LEVELS = "{warmup: {ttl: 3600, cold: a, warm: b}}", "{levels: {l1: a, l2: b, ttl: 300}}"
 ROWS = {
     "`direct`": Row("a"),
     "`direct`, four workers": Row("a", workers=4),
     "`failover`": Row("{failover: {children: [a, b]}}"),
-    "`allsync`": Row("{allsync: {children: [a, b]}}"),
+    "`allsync`": Row("{allsync: {ttl: 3600, children: [a, b]}}"),
     "`split`": Row("{split: {child_a: a, child_b: b}}"),
     "`rename`": Row("{rename: {child: a, from: '', to: 'app:'}}"),
     "`coalesce`": Row("{coalesce: {child: a}}"),

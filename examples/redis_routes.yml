@@ -1,7 +1,7 @@
-# Routes for Redis clients: one port in front of several pools.
+# Routes for Redis clients: one port in front of two caches.
 #
 #   session:...  a pool that fails over to a spare pool
-#   cart:...     stored in both pools; read from the first
+#   cart:...     stored in both pools for at most an hour; read from the first
 #   v1:...       the prefix v1: of old clients is rewritten to v2:
 #   others       the pool `main`; 5 % of the writes are also mirrored to `next` in the background
 kvferry:
@@ -11,18 +11,20 @@ kvferry:
       protocol: redis
       map:
         "session:": { failover: { children: [main, next], wait: 200ms } }
-        "cart:": { readwrite: { read: main, write: { allsync: { children: [main, next] } } } }
+        "cart:": { readwrite: { read: main, write: { allsync: { children: [main, next], ttl: 3600 } } } }
         "v1:": { rename: { child: main, to: "v2:" } }
       default: { split: { child_a: main, child_b: next, percent: 5, writes_only: true } }
 
 main:
   protocol: redis
+  cache: true
   hash: murmur
   hash_tag: "{}"
   check_interval: 1s
   servers: ["127.0.0.1:6379 one"]
 next:
   protocol: redis
+  cache: true
   hash: murmur
   hash_tag: "{}"
   check_interval: 1s

@@ -34,7 +34,6 @@ kvferry_fuzz_target(any_reply_parser SOURCES any_reply_parser_fuzz.cc DEPS memca
 kvferry_fuzz_target(binary_request_parser SOURCES binary_request_parser_fuzz.cc DEPS memcache_binary)
 # The format needs nothing else of the route module.
 kvferry_fuzz_target(chunk_index SOURCES chunk_index_fuzz.cc "${PROJECT_SOURCE_DIR}/src/proxy/route/chunks/chunk_format.cc" DEPS memcache)
-kvferry_fuzz_target(write_effects SOURCES write_effects_fuzz.cc DEPS route)
 kvferry_fuzz_target(config SOURCES config_fuzz.cc DEPS config)
 kvferry_fuzz_target(config_variables SOURCES config_variables_fuzz.cc DEPS config)
 kvferry_fuzz_target(convergence_report SOURCES convergence_report_fuzz.cc DEPS ring_node)

@@ -120,15 +120,15 @@ routes{
 
 -- Example: One file serves Redis and memcached clients.
 pools{
-    one = { protocol = "redis", backends = { "127.0.0.1:6311" } },
-    two = { protocol = "redis", backends = { "127.0.0.1:6312" }, options = { databases = 4 } },
+    one = { protocol = "redis", cache = true, backends = { "127.0.0.1:6311" } },
+    two = { protocol = "redis", cache = true, backends = { "127.0.0.1:6312" }, options = { databases = 4 } },
     items = { backends = { "127.0.0.1:11311" } },
 }
 routes{
     redis = true,
     conf = { mode = "prefix", stop = ":" },
     map = {
-        cart = route_readwrite{ read = "one", write = route_allsync{ children = { "one", "two" } } },
+        cart = route_readwrite{ read = "one", write = route_allsync{ children = { "one", "two" }, ttl = 3600 } },
         log = cmdmap{ ["@read"] = route_null{}, all = route_split{ child_a = "one", child_b = "two", percent = 100, writes_only = true } },
     },
     default = route_failover{ children = { "one", "two" }, miss = true },

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/cache_needs.h"
 #include "config/keys/key_sections.h"
 #include "config/keys/key_table.h"
 #include "config/reader.h"
@@ -352,6 +353,18 @@ std::string route_traits_tables() {
   return out + table_body(rows);
 }
 
+std::string cache_needs_section() {
+  std::vector<SharedRow> rows;
+  for (const CacheNeed& need : cache_needs()) {
+    add_route(rows, 0, std::string(need.subject),
+              fmt::format("| {} | {} |\n", need.harm, need.for_data));
+  }
+  return "\n## What needs a cache\n\nkvferry refuses these settings and routes for a pool that "
+         "[holds data](../proxy.md#data-and-caches), at any depth below a route.\n\n"
+         "| setting or route | because it | for data |\n|---|---|---|\n" +
+         table_body(rows);
+}
+
 }  // namespace
 
 std::string configuration_document() {
@@ -365,6 +378,7 @@ std::string configuration_document() {
       out += route_kinds_table() + route_traits_tables() + route_arguments_table();
     }
   }
+  out += cache_needs_section();
   out += kErrors;
   return out;
 }

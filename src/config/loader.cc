@@ -12,6 +12,7 @@
 #include "config/access_reader.h"
 #include "config/advice/key_advice.h"
 #include "config/advice/model_advice.h"
+#include "config/cache_needs.h"
 #include "config/keys/key_table.h"
 #include "config/pools/pool_reader.h"
 #include "config/routes/lua_reader.h"
@@ -255,10 +256,11 @@ class Loading {
     }
     std::set<std::string_view> referenced;
     // A check looks at all routes, so repeating it for each of them would take minutes.
-    std::set<std::tuple<std::string_view, PoolUse, bool>> fitting;
+    std::set<std::tuple<std::string_view, PoolUse, bool, bool>> fitting;
     for (LoadState::PoolReference& reference : state_.pool_references) {
       referenced.insert(reference.name);
-      const std::tuple use(std::string_view(reference.name), reference.use, reference.is_redis);
+      const std::tuple use(std::string_view(reference.name), reference.use, reference.is_redis,
+                           reference.need != nullptr);
       if (state_.problems.is_full() || fitting.contains(use)) {
         continue;
       }
@@ -266,7 +268,11 @@ class Loading {
       const auto pool = pools.find(reference.name);
       if (pool == pools.end()) {
         fail_reference(reference, pools);
-      } else if (check_fit(reference, *pool->second)) {
+      } else if (!check_fit(reference, *pool->second)) {
+        continue;
+      } else if (reference.need != nullptr && !pool->second->holds_cache()) {
+        state_.problems.add(refuse_data(reference.problem, *reference.need, *pool->second));
+      } else {
         fitting.insert(use);
       }
     }

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "config/cache_needs.h"
 #include "config/choices.h"
 #include "config/keys/key_sections.h"
 #include "config/syntax/scalar.h"
@@ -110,7 +111,11 @@ void Reader::refer_to_pool(const Node& node, bool is_redis, PoolUse use) {
       {node.text,
        make_problem(Severity::Error, node, "E-missing", key,
                     fmt::format("there is no pool '{}'", found(node.text)), {}),
-       is_redis, use});
+       is_redis, use, find_cache_need({.is_gutter = use == PoolUse::Gutter})});
+}
+
+void Reader::fail_for_data(const Node& node, const CacheNeed& need, const PoolConfig& pool) {
+  state_.problems.add(refuse_data(place_of(node, need.key), need, pool));
 }
 
 void Reader::expect_reference(const std::string& name, const Node& node) {

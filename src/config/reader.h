@@ -28,6 +28,8 @@
 
 namespace kvferry::config {
 
+struct CacheNeed;
+
 /// A pool can be named as the child of a route, as a gutter, or as the store of a ring node.
 enum class PoolUse : std::uint8_t { Route, Gutter, Store };
 
@@ -42,6 +44,7 @@ struct LoadState {
     Problem problem;
     bool is_redis = false;  // The pool must speak Redis.
     PoolUse use = PoolUse::Route;
+    const CacheNeed* need = nullptr;  // If it is set, the pool must be a cache.
   };
   std::vector<PoolReference> pool_references;
   /// Pools without listeners, each with the error to report if no route names it.
@@ -100,6 +103,10 @@ class Reader {
   /// Records that `node` names a pool, for clients of Redis or of memcached. The loader checks the
   /// reference when all files are read.
   void refer_to_pool(const Node& node, bool is_redis, PoolUse use = PoolUse::Route);
+  /// Returns the references in the order in which they were recorded.
+  std::span<LoadState::PoolReference> references() { return state_.pool_references; }
+  /// Adds the error that `pool`, whose settings `node` has, must be a cache for `need`.
+  void fail_for_data(const Node& node, const CacheNeed& need, const PoolConfig& pool);
   /// Records that the pool `name` has no listener, which is an error unless a route names it.
   void expect_reference(const std::string& name, const Node& node);
   /// Records that a limit has ended the reading of routes.

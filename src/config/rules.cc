@@ -7,6 +7,7 @@
 
 #include "config/advice/idle_keys.h"
 #include "config/advice/server_advice.h"
+#include "config/cache_needs.h"
 #include "config/choices.h"
 #include "config/keys/key_table.h"
 #include "config/pools/credentials_reader.h"
@@ -264,6 +265,29 @@ void check_gutter(const PoolDraft& pool, Reader& reader) {
   }
 }
 
+/// A pool that ejects servers or places keys at random in twemproxy's dialect is a cache there too.
+void check_cache(PoolDraft& pool, Reader& reader) {
+  backend::PoolOptions& options = pool.config.options;
+  if (!pool.config.is_redis()) {
+    if (pool.node->find("cache") != nullptr && !std::exchange(options.is_declared_cache, false)) {
+      reader.fail(value_or_name(pool, "cache"), "E-range", "cache",
+                  "a pool of memcached servers is always a cache", "remove the key");
+    }
+    return;
+  }
+  if (pool.config.dialect == Dialect::Nutcracker && pool.node->find("cache") == nullptr) {
+    options.is_declared_cache =
+        (pool.auto_eject_hosts && options.on_down == backend::OnDown::Rehash) ||
+        options.placement.distribution == placement::DistributionKind::Random;
+  }
+  const CacheNeed* const need = find_cache_need({.pool = &options});
+  if (need != nullptr && !options.is_declared_cache) {
+    const bool is_by_ejection = need->key == "on_down" && !pool.on_down;
+    reader.fail_for_data(key_or_name(pool, is_by_ejection ? "auto_eject_hosts" : need->key), *need,
+                         pool.config);
+  }
+}
+
 void check_slow_lane(const PoolDraft& pool, Reader& reader) {
   const backend::RedisOptions& redis = pool.config.options.redis;
   if (!redis.slow_commands.empty() && redis.auth_mode == backend::AuthMode::Passthrough) {
@@ -489,6 +513,9 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   check_slow_lane(pool, reader);
   check_jump(pool, reader);
   check_mcrouter_placement(pool, reader);
+  if (reader.error_count() == pool.errors_before) {
+    check_cache(pool, reader);
+  }
   // An invalid pool gets no advice, which would only distract from its errors.
   if (reader.error_count() == pool.errors_before) {
     check_server_entries(pool, reader);

@@ -115,12 +115,12 @@ base::Result<CompiledFile> ConfigState::run_file(const std::string& name) {
   CompiledFile file{.name = "@" + name, .code = dump_chunk(lua), .is_library = is_library};
   if (is_library) {
     lua_pushnil(lua);  // Only workers make native routes.
-    push_route_warning_function(lua);
+    push_route_checks(lua);
     push_unit_function(lua);
     lua_pushcfunction(lua, &has_backend_tls);
   }
   if (auto done =
-          call_protected(is_library ? 4 : 0, 0, "Failed to load data into lua config state: ");
+          call_protected(is_library ? 5 : 0, 0, "Failed to load data into lua config state: ");
       !done) {
     return std::move(done).error();
   }

@@ -104,7 +104,6 @@ class Hooks::TagTarget final : public route::RoutingTarget {
    public:
     explicit Entrance(TagTarget& owner) : owner_(owner) {}
     void serve(Call& call, const request::RedisCommandOrBlock& ask) override {
-      owner_.note_scripts(ask);
       owner_.run_hook(call, ask);
     }
 
@@ -113,7 +112,6 @@ class Hooks::TagTarget final : public route::RoutingTarget {
   };
 
   call::Target* next_target(const redis::Command& command, std::string_view key) override;
-  void note_scripts(const request::RedisCommandOrBlock& ask);
   void run_hook(Call& call, const request::RedisCommandOrBlock& ask);
 
   Hooks& hooks_;
@@ -133,13 +131,6 @@ void Hooks::TagTarget::set_table(const Table& table) {
   for (const Command command : kWholeCacheCommands) {
     table_[static_cast<std::size_t>(command)] = nullptr;
     refused_.set(static_cast<std::size_t>(command));
-  }
-}
-
-void Hooks::TagTarget::note_scripts(const request::RedisCommandOrBlock& ask) {
-  if (hooks_.scripts_ && ask.command().sole_key == 0) [[unlikely]] {
-    ask.request != nullptr ? hooks_.scripts_->note(*ask.request)
-                           : hooks_.scripts_->note(*ask.block);
   }
 }
 
@@ -223,17 +214,12 @@ call::Target* ChannelPools::find(std::string_view channel) const {
   return found == entries_.end() ? nullptr : found->pool;
 }
 
-Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats,
-             route::RoutesShared* shared)
+Hooks::Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats)
     : calls_(calls),
       local_(local),
       stats_(stats),
       passed_gets_(loop, calls, stats),
-      order_(loop, calls.budget()) {
-  if (shared != nullptr) {
-    scripts_.emplace(shared->scripts);
-  }
-}
+      order_(loop, calls.budget()) {}
 
 Hooks::~Hooks() {
   clear();

@@ -27,13 +27,11 @@
 #include "core/call/call.h"
 #include "core/call/target.h"
 #include "core/net/loop.h"
-#include "core/protocol/redis_commands/script_notes.h"
 #include "lua/hookable.h"
 #include "lua/passed_gets.h"
 #include "lua/redis_hooks.h"
 #include "lua/script_stats.h"
 #include "proxy/route/order/client_order.h"
-#include "proxy/route/routes_shared.h"
 
 namespace kvferry::lua {
 
@@ -91,9 +89,8 @@ class ChannelPools {
 class Hooks {
  public:
   /// `local` is the embedded store, which serves the commands that have no hook.
-  /// All arguments must outlive this object. `shared` may be null.
-  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats,
-        route::RoutesShared* shared);
+  /// All arguments must outlive this object.
+  Hooks(net::Loop& loop, call::CallPool& calls, call::Target& local, ScriptStats& stats);
   ~Hooks();
   Hooks(const Hooks&) = delete;
   Hooks& operator=(const Hooks&) = delete;
@@ -147,7 +144,6 @@ class Hooks {
   ScriptStats& stats_;
   PassedGets passed_gets_;
   route::ClientOrder order_;
-  std::optional<redis::ScriptNotes> scripts_;
   RequestLimits limits_;
   std::map<std::string, Table> tables_;  // As attached, by tag.
   std::map<std::string, RedisAttachments> redis_attached_;

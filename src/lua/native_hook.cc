@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "config/cache_needs.h"
 #include "core/base/check.h"
 #include "lua/generator.h"
 #include "lua/stack.h"
@@ -48,13 +49,11 @@ void NativeHook::add_child(const route::RouteChild& child, Hookable* hookable) {
 }
 
 route::RouteSetup NativeHook::setup() {
-  route::RouteSetup setup{
-      .loop = state_.loop(),
-      .calls = state_.calls(),
-      .host = *this,
-      .children = {},
-      .order = &state_.hooks().order(),
-      .scripts = state_.routes() != nullptr ? &state_.routes()->scripts : nullptr};
+  route::RouteSetup setup{.loop = state_.loop(),
+                          .calls = state_.calls(),
+                          .host = *this,
+                          .children = {},
+                          .order = &state_.hooks().order()};
   for (const Child& child : children_) {
     setup.children.push_back(child.route);
   }
@@ -68,13 +67,14 @@ bool NativeHook::build() {
   route_ = route::make_route(
       options.spec, setup(),
       {.seed = state_.draw_random(),
+       .is_redis = options.limits_redis,
        .bucket = options.shared_bucket,
        .near_space = options.near_space,
        .near_stores = state_.near_stores(),
        .clock = state_.clock(),
        .writes = state_.routes() != nullptr ? &state_.routes()->writes : nullptr});
   if (route_ != nullptr) {
-    own_ = route::child_of(*route_, options.spec, setup().children, false);
+    own_ = route::child_of(*route_, options.spec, setup().children, options.limits_redis);
   }
   return route_ != nullptr;
 }
@@ -378,6 +378,8 @@ void read_options(lua_State* lua, NativeHook& hook) {
   if (const std::uint32_t percent = read_count(lua, "percent"); percent != 0) {
     spec.split.percent = percent;
   }
+  spec.ttl_mode = read_flag(lua, "is_limit") ? route::TtlMode::Max : route::TtlMode::Strict;
+  hook.options.limits_redis = read_flag(lua, "is_redis");
   spec.split.writes_only = read_flag(lua, "writes_only");
   read_counters(lua, hook);
   read_near(lua, hook);
@@ -443,6 +445,23 @@ int find_route_warning(lua_State* lua) {
   return 1;
 }
 
+/// Implements the route library's cache_need_of(kind, same_data).
+int find_data_refusal(lua_State* lua) {
+  const config::CacheNeed* need = nullptr;
+  if (const std::optional<RouteKind> kind = find_route_kind(check_text(lua, 1))) {
+    route::RouteSpec spec;
+    spec.kind = *kind;
+    spec.failover.has_same_data = lua_toboolean(lua, 2) != 0;
+    need = config::find_cache_need({.route = &spec, .is_redis = true});
+  }
+  if (need == nullptr) {
+    return 0;
+  }
+  push_text(lua, need->harm);
+  push_text(lua, need->for_data);
+  return 2;
+}
+
 }  // namespace
 
 NativeHook* native_hook_at(lua_State* lua, int index) {
@@ -461,8 +480,9 @@ void push_native_functions(lua_State* lua) {
   lua_setfield(lua, -2, "route");
 }
 
-void push_route_warning_function(lua_State* lua) {
+void push_route_checks(lua_State* lua) {
   lua_pushcfunction(lua, &find_route_warning);
+  lua_pushcfunction(lua, &find_data_refusal);
 }
 
 }  // namespace kvferry::lua

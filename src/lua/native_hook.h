@@ -29,6 +29,7 @@ struct NativeOptions {
   route::RouteSpec spec;
   route::SharedBucket shared_bucket;  // Null unless a rate limit is global.
   local::NearSpace near_space;
+  bool limits_redis = false;  // It is a limit on the lifetime of Redis keys.
   /// The user counter of each route::RouteEvent, or 0 if the event is not counted.
   std::array<std::uint32_t, route::kRouteEvents> counters{};
 };
@@ -106,8 +107,10 @@ NativeHook* native_hook_at(lua_State* lua, int index);
 void define_native_routes(lua_State* lua);
 /// Pushes the table that the route library is given: `route(kind, fields)` makes a native route.
 void push_native_functions(lua_State* lua);
-/// Pushes the function that the route library is given while the configuration is checked:
+/// Pushes the two functions that the route library is given while the configuration is checked:
 /// `warning_of(kind, child_count)` returns the text of route::route_warning(), or nil.
-void push_route_warning_function(lua_State* lua);
+/// `cache_need_of(kind, same_data)` returns the `harm` and `for_data` of a config::CacheNeed, or
+/// nil.
+void push_route_checks(lua_State* lua);
 
 }  // namespace kvferry::lua

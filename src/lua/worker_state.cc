@@ -37,7 +37,7 @@ WorkerState::WorkerState(const Setup& setup)
       collector_(setup.loop, vm_),
       vm_(setup.limits, this),
       globals_(vm_.main()),
-      hooks_(setup.loop, setup.calls, setup.local, setup.stats, setup.routes),
+      hooks_(setup.loop, setup.calls, setup.local, setup.stats),
       burial_(net::Task::Callback::to<&WorkerState::empty_graveyard>(this)),
       random_state_(draw_seed()) {
   if (!setup.profile_name.empty()) {

@@ -4,14 +4,14 @@ from support.redis import request, value_of
 
 
 def config(entry: str, port: int = 0, workers: int = 1, **pools) -> str:
-    """One entry of `routes` in flow style, without its address, and the pools behind it: servers, or "store"."""
+    """One entry of `routes` in flow style, without its address, and the caches behind it: servers, or "store"."""
     lines = ["kvferry:", "  workers: %d" % workers, "  routes:",
              "    - {listen: 127.0.0.1:%d, protocol: redis, %s}" % (port, entry)]
     for name, servers in pools.items():
         if servers == "store":
             lines.append("%s: {protocol: store}" % name)
         else:
-            lines.append("%s: {protocol: redis, timeout: 2s, backoff_max: 200ms, servers: [%s]}" % (
+            lines.append("%s: {protocol: redis, cache: true, timeout: 2s, backoff_max: 200ms, servers: [%s]}" % (
                 name, ", ".join(each.address + ":1" for each in servers)))
     return "\n".join(lines) + "\n"
 

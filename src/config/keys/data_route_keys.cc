@@ -46,6 +46,7 @@ constexpr Key<RouteDraft> kRenameKeys[] = {
       [](const RouteSpec& spec, const Writer&) {
         return spec.knows_routing_prefix ? yaml_scalar(spec.rename.routing_prefix) : YamlValue();
       }}},
+    kScripts,
 };
 // read_nested_map() reads the routes of `map` and `default`, in the same way as for an entry.
 constexpr Key<RouteDraft> kPrefixesKeys[] = {
@@ -112,15 +113,15 @@ constexpr Key<RouteDraft> kHashRouteKeys[] = {
 constexpr Key<RouteDraft> kWarmUpKeys[] = {
     {{.name = "cold", .type = ValueType::Route, .doc = "The new cache. Required."},
      {set_named_child<&RouteDraft::child_a>, write_child<0>}},
-    {{.name = "warm", .type = ValueType::Route, .doc = "The cache that has the data. Required."},
+    {{.name = "warm", .type = ValueType::Route, .doc = "The old cache. Required."},
      {set_named_child<&RouteDraft::child_b>, write_child<1>}},
     {{.name = "ttl",
       .type = ValueType::Int,
       .most = base::kRelativeSecondsMax,
-      .default_text = "0",
-      .doc = "Limit in seconds on the TTL of a copied item, which otherwise keeps its own; 0 is no "
-             "limit."},
-     kRareField<&RouteSpec::fill, &route::FillOptions::ttl_max>},
+      .doc = "Most seconds for which `cold` keeps a copied or written key, and so hides a write "
+             "that has not passed this route; 0 is no limit. Required."},
+     kField<RouteDraft, &RouteSpec::fill, &route::FillOptions::ttl_max>},
+    kScripts,
     {{.name = "invalidate",
       .type = ValueType::Bool,
       .default_text = "true",

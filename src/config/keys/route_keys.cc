@@ -11,6 +11,7 @@
 #include "config/routes/route_arguments.h"
 #include "config/routes/route_reader.h"
 #include "config/routes/route_writer.h"
+#include "core/base/instant.h"
 
 namespace kvferry::config {
 namespace {
@@ -110,13 +111,9 @@ constexpr Key<Draft> kMiss = {
     {.name = "miss",
      .type = ValueType::Bool,
      .default_text = "false",
-     .doc = "Whether other children are consulted after a read has missed."},
+     .doc = "Whether other children are consulted after a read has missed. A failover then also "
+            "deletes each written key on them."},
     kField<Draft, &RouteSpec::goes_on_after_miss>};
-constexpr Key<Draft> kZoneMiss = {{.name = "miss",
-                                   .type = ValueType::Bool,
-                                   .default_text = "true",
-                                   .doc = "With `false`, a local miss is final."},
-                                  kMiss.binding};
 constexpr Key<Draft> kWait = {
     {.name = "wait",
      .type = ValueType::Duration,
@@ -137,15 +134,24 @@ constexpr Key<Draft> kZone = {
      }}};
 constexpr Key<Draft> kDirectKeys[] = {kChild};
 constexpr Key<Draft> kChildrenKeys[] = {kChildren};
-constexpr Key<Draft> kFastestKeys[] = {kChildren, kMiss, kWait};
+constexpr Key<Draft> kWriteTtl = {
+    {.name = "ttl",
+     .type = ValueType::Int,
+     .most = base::kRelativeSecondsMax,
+     .doc = "Most seconds for which a written key lives, and so for which the children can differ; "
+            "0 is no limit. Required."},
+    kField<Draft, &RouteSpec::write_ttl_max>};
+constexpr Key<Draft> kReplicaKeys[] = {kChildren, kWriteTtl};
+constexpr Key<Draft> kFastestKeys[] = {kChildren, kWriteTtl, kMiss, kWait};
 constexpr std::array<std::string_view, 2> kSyncReplyWords = {"last", "worst"};
 constexpr Key<Draft> kSyncKeys[] = {
     kChildren,
+    kWriteTtl,
     {{.name = "reply",
       .type = ValueType::Enum,
       .default_text = "last",
-      .doc = "With `worst`, a miss, `NOT_FOUND` or `NOT_STORED` of any child takes precedence over "
-             "a success.",
+      .doc = "With `worst`, memcached's miss, `NOT_FOUND` or `NOT_STORED` of any child takes "
+             "precedence over a success.",
       .choices = kSyncReplyWords},
      kRareField<&RouteSpec::returns_worst>},
 };
@@ -153,6 +159,11 @@ constexpr std::array<std::string_view, 3> kStickyWords = {"none", "host", "worke
 constexpr Key<Draft> kFailoverKeys[] = {
     kChildren,
     kMiss,
+    {{.name = "same_data",
+      .type = ValueType::Bool,
+      .default_text = "false",
+      .doc = "Whether the children are ways to the same keys, so that they may hold data."},
+     kRareField<&RouteSpec::failover, &route::FailoverSpec::has_same_data>},
     {{.name = "failover_count",
       .type = ValueType::Int,
       .least = 1,
@@ -209,7 +220,7 @@ constexpr Key<Draft> kFailoverKeys[] = {
     kStats,
     kStatsName,
 };
-constexpr Key<Draft> kZoneFailoverKeys[] = {kChildren, kZoneMiss, kZone, kStats, kStatsName};
+constexpr Key<Draft> kZoneFailoverKeys[] = {kChildren, kMiss, kZone, kStats, kStatsName};
 constexpr Key<Draft> kSplitKeys[] = {
     {{.name = "child_a", .type = ValueType::Route, .doc = "Child that replies. Required."},
      {set_named_child<&Draft::child_a>, write_child<0>}},
@@ -350,6 +361,7 @@ constexpr Key<Draft> kBridgeKeys[] = {
      {[](Draft& draft, const Value& value, Reader& reader) {
         RouteDraft beyond = draft;
         beyond.is_redis = !draft.is_redis;
+        beyond.is_below_bridge = true;
         if (auto child = read_route(*value.node, beyond, reader)) {
           draft.spec.children.push_back(*std::move(child));
         }
@@ -397,17 +409,16 @@ constexpr RouteKindInfo kKinds[] = {
     {"zfailover", RouteKind::ZoneFailover, kZoneFailoverKeys, kNeedsZone,
      "The route tries the local zone, and then all other children concurrently."},
     {"allfastest", RouteKind::AllFastest, kFastestKeys, kNeedsChildren,
-     "The route sends to all children and returns the first good reply. A Redis write gets that of "
-     "the first child."},
+     "The route sends to all children and returns the first good reply."},
     {"allsync", RouteKind::AllSync, kSyncKeys, kNeedsChildren,
      "The route waits for all children, and returns the first error in their order. Otherwise it "
      "returns the first child's reply to Redis clients, and the last child's to memcached "
      "clients."},
-    {"allasync", RouteKind::AllAsync, kChildrenKeys, kNeedsChildren,
+    {"allasync", RouteKind::AllAsync, kReplicaKeys, kNeedsChildren,
      "The route sends to all children and replies at once, as `null` does."},
-    {"allfirst", RouteKind::AllFirst, kChildrenKeys, kNeedsChildren,
+    {"allfirst", RouteKind::AllFirst, kReplicaKeys, kNeedsChildren,
      "The route sends to all children and returns the first child's reply."},
-    {"allmajority", RouteKind::AllMajority, kChildrenKeys, kNeedsChildren,
+    {"allmajority", RouteKind::AllMajority, kReplicaKeys, kNeedsChildren,
      "The route sends to all children and replies once a majority has the same outcome."},
     {"split", RouteKind::Split, kSplitKeys, kNeedsBoth,
      "The route returns the first child's reply and mirrors requests to the second."},

@@ -25,6 +25,7 @@ const Node* lower_group(Handles& handles, Fields& route, std::string_view kind) 
   }
   return out.route(at, kind,
                    {{"children", out.list(at, children)},
+                    {"ttl", out.number(at, 0)},
                     {"reply", kind == "allsync" ? out.text(at, "worst") : nullptr}});
 }
 

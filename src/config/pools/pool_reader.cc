@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "config/cache_needs.h"
 #include "config/field.h"
 #include "config/pools/topology_rules.h"
 #include "config/syntax/address_text.h"
@@ -202,7 +203,12 @@ std::string read_script_pool(const Node& mapping, backend::PoolOptions& pool) {
       return problem.code == "E-missing" ? problem.message + ": " + problem.hint : problem.message;
     }
   }
-  return {};
+  const CacheNeed* const need = pool.is_declared_cache ? nullptr : find_cache_need({.pool = &pool});
+  return need == nullptr ? std::string()
+                         : fmt::format(
+                               "the pool holds data, but {} needs a cache, because it {}; if any "
+                               "of its keys may vanish, give it the option cache = true",
+                               need->subject, need->harm);
 }
 
 void read_listen(const Value& value, Reader& reader, std::vector<ListenerDraft>& listeners) {

@@ -3,6 +3,7 @@
 // Threads: constant data and pure functions.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <span>
 
@@ -80,6 +81,16 @@ inline constexpr Key<RouteDraft> kStats = {
 inline constexpr Key<RouteDraft> kStatsName = {
     {.name = "stats_name", .type = ValueType::Text, .doc = "Counter name."},
     kField<RouteDraft, &route::RouteSpec::counter>};
+
+inline constexpr std::array<std::string_view, 2> kScriptTrustWords = {"refused", "trusted"};
+inline constexpr Key<RouteDraft> kScripts = {
+    {.name = "scripts",
+     .type = ValueType::Enum,
+     .default_text = "refused",
+     .doc = "With `trusted`, the route passes Redis scripts on, which must then use only the keys "
+            "that they get in `KEYS`.",
+     .choices = kScriptTrustWords},
+    kRareField<&route::RouteSpec::trusts_scripts>};
 
 inline constexpr std::string_view kLevelsTtlHint =
     "write the seconds for which 'l1' may serve a value that another proxy has replaced, such as "

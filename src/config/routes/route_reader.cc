@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <map>
 #include <set>
 
 #include "config/advice/idle_keys.h"
+#include "config/cache_needs.h"
 #include "config/routes/route_rules.h"
 #include "config/syntax/suggest.h"
 #include "proxy/route/command_choice.h"
@@ -77,6 +79,10 @@ void settle(RouteDraft& draft, Reader& reader) {
     draft.spec.children = {*std::move(draft.child_a), *std::move(draft.child_b)};
   }
   put_zone_first(draft, reader);
+  if (draft.is_below_bridge &&
+      (draft.spec.kind == RouteKind::Rename || draft.spec.kind == RouteKind::WarmUp)) {
+    draft.spec.trusts_scripts = draft.is_redis;  // Only the bridge's own scripts arrive here.
+  }
   if (reader.is_mcrouter() && draft.spec.fill.miss_refresh != 0) {
     // Only mcrouter caches misses without a limit, so `miss_ttl` has no value for that.
     draft.spec.fill.miss_ttl = draft.spec.fill.miss_ttl.value_or(0);
@@ -213,6 +219,24 @@ void check_near_mode(const RouteDraft& draft, const Node& node, Reader& reader) 
   }
 }
 
+/// Marks those of the `references` below `spec` whose pools must be caches for its sake.
+void note_cache_needs(const RouteSpec& spec, bool is_redis,
+                      std::span<LoadState::PoolReference> references) {
+  std::map<std::string_view, const CacheNeed*> needs;
+  for (std::size_t i = 0; i < spec.children.size(); ++i) {
+    if (const CacheNeed* need =
+            find_cache_need({.route = &spec, .child = i, .is_redis = is_redis})) {
+      route::for_each_route(spec.children[i],
+                            [&](const RouteSpec& below) { needs.emplace(below.pool_name, need); });
+    }
+  }
+  for (LoadState::PoolReference& reference : references) {
+    if (const auto found = needs.find(reference.name); found != needs.end()) {
+      reference.need = found->second;
+    }
+  }
+}
+
 std::optional<RouteSpec> read_map(const RouteEntryDraft& entry, RouteDraft& draft, Reader& reader);
 
 /// Reads the children of a `prefixes` route, whose arguments have passed their checks.
@@ -245,14 +269,15 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
     return std::nullopt;
   }
   RouteDraft draft{.is_redis = outer.is_redis,
+                   .is_below_bridge = outer.is_below_bridge,
                    .prefix = outer.prefix,
                    .node = &arguments,
                    .label = outer.label,
                    .nodes_left = outer.nodes_left};
   draft.spec.kind = kind->kind;
-  draft.spec.goes_on_after_miss = kind->kind == RouteKind::ZoneFailover;
   draft.spec.rate_limit.bucket.tick = base::Millis(1000);
   const std::size_t errors_before = reader.error_count();
+  const std::size_t references_before = reader.references().size();
   if (kind->kind == RouteKind::Commands) {
     read_commands(arguments, draft, reader);
   } else if (arguments.is_mapping()) {
@@ -278,6 +303,7 @@ std::optional<RouteSpec> read_kind(const Node::Entry& entry, const RouteDraft& o
   if (reader.error_count() != errors_before) {
     return std::nullopt;
   }
+  note_cache_needs(draft.spec, outer.is_redis, reader.references().subspan(references_before));
   const std::string_view warning =
       route::route_warning(kind->kind, draft.spec.children.size(), route::RouteLanguage::Yaml);
   if (!warning.empty()) {

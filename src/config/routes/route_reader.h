@@ -46,7 +46,8 @@ struct RouteEntryDraft : ListenDefaults {
 /// One route while its arguments are being read.
 struct RouteDraft {
   route::RouteSpec spec{};
-  bool is_redis = false;              // The children's protocol, set by the entry or a bridge.
+  bool is_redis = false;  // The children's protocol, set by the entry or a bridge.
+  bool is_below_bridge = false;
   std::string_view prefix{};          // The key prefix of the `map` entry, if any.
   const Node* node = nullptr;         // The arguments.
   std::string* label = nullptr;       // The default name of its counters.

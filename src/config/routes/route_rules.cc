@@ -54,6 +54,19 @@ class RouteRules {
     warn_unless(is_sticky, "salt", "'sticky'");
     warn_unless(spec_.failover.budget < 1, "budget_burst", "a 'budget' below 1");
     require_memcache(spec_.failover.deletes_until_found, "miss_deletes");
+    require(!spec_.failover.has_same_data ||
+                (!spec_.goes_on_after_miss && !spec_.failover.deletes_until_found),
+            "same_data", "contradicts 'miss' and 'miss_deletes', because all children miss alike",
+            "remove those arguments");
+  }
+
+  /// Checks a route that can leave two values of a key.
+  void check_bound() {
+    require(draft_.node->find("ttl") != nullptr, "ttl",
+            fmt::format("is missing in '{}'", route_kind_word(spec_.kind)),
+            "write the seconds for which a replaced value may still be read, such as ttl: 3600; "
+            "no key that the route writes then lives longer, and ttl: 0 means no limit");
+    require_memcache(spec_.returns_worst, "reply");
   }
 
   void check_hash() {
@@ -199,7 +212,15 @@ void check_route_rules(const RouteDraft& draft, Reader& reader) {
     case route::RouteKind::Regions:
       rules.check_regions();
       break;
+    case route::RouteKind::AllSync:
+    case route::RouteKind::AllFirst:
+    case route::RouteKind::AllFastest:
+    case route::RouteKind::AllMajority:
+    case route::RouteKind::AllAsync:
+      rules.check_bound();
+      break;
     case route::RouteKind::WarmUp:
+      rules.check_bound();
       rules.check_fill("cold", "warm");
       break;
     case route::RouteKind::Levels:

@@ -2,12 +2,12 @@
 --
 -- This text runs at each load, first where the configuration is made and then in each worker. There
 -- the library is given `native`, which makes routes that need no Lua for requests. The first run is
--- given `warning_of` instead, which checks a route by the same rules as a route of a YAML file,
--- `number_of`, which converts a time or size with a unit, and `has_tls`.
+-- given `warning_of` and `cache_need_of` instead, which check a route by the same rules as a route of
+-- a YAML file, `number_of`, which converts a time or size with a unit, and `has_tls`.
 --
 --   user's file -> routes as tables (routes.lua) -> nodes, which can be copied -> native routes
 
-local native, warning_of, number_of, has_tls = ...
+local native, warning_of, cache_need_of, number_of, has_tls = ...
 local ipairs, pairs, type = ipairs, pairs, type
 
 -- The state that the parts of the library share. Each load has its own.

@@ -4,6 +4,7 @@
 --   conf        (route, args, ctx) -> fields for native.route; nil: the arguments as they are
 --   not_boolean what a boolean argument means if it has another type; by default, true
 --   is_for_memcached   the route cannot serve Redis clients
+--   replicates  it writes to several children, so it takes a `ttl` from Redis clients
 --   is_bridge   its children speak the other protocol than its clients
 do
     local function zone_of(route, args)
@@ -42,10 +43,11 @@ do
     builtin.direct = { arguments = { child = "child" } }
     builtin.null = { arguments = {} }
     builtin.random = { arguments = { children = "children" } }
-    builtin.allsync = { arguments = { children = "children" } }
-    builtin.allasync = { arguments = { children = "children" } }
+    builtin.allsync = { arguments = { children = "children", ttl = "integer" }, replicates = true }
+    builtin.allasync = builtin.allsync
     builtin.allfastest = {
-        arguments = { children = "children", miss = "boolean", wait = "number" },
+        arguments = { children = "children", miss = "boolean", wait = "number", ttl = "integer" },
+        replicates = true,
         conf = function(route, args)
             return { children = args.children.list, miss = args.miss, wait = args.wait }
         end,
@@ -74,7 +76,7 @@ do
         arguments = {
             children = "children", miss = "boolean", failover_count = "integer",
             shuffle = "boolean", wait = "number", stats = "boolean", stats_name = "string",
-            local_zone = "zone",
+            local_zone = "zone", same_data = "boolean",
         },
         not_boolean = { miss = false },
         conf = function(route, args, ctx)
@@ -110,7 +112,7 @@ do
             end
             put_zone_first(route, args.children, zone, lib.fail)
             return {
-                children = args.children.list, miss = args.miss ~= false,
+                children = args.children.list, miss = args.miss or (args.miss == nil and not ctx.is_redis),
                 counter = counter(ctx, args, "_retries"),
             }
         end,
@@ -267,6 +269,61 @@ do
         end
     end
 
+    -- Returns the name of a Redis pool with data that the children in `fields` lead to, or nil. The
+    -- children of a user's handler are that handler's own matter.
+    local function find_data_pool(fields)
+        for _, child in ipairs(fields.children) do
+            if type(child) == "string" then
+                if lib.holds_redis_data(child) then
+                    return child
+                end
+            elseif child.node.data_pool ~= nil then
+                return child.node.data_pool
+            end
+        end
+        return nil
+    end
+
+    local function check_data_pool(route, args, name)
+        local harm, for_data = cache_need_of(route.name, args.same_data and not args.miss)
+        if harm ~= nil then
+            lib.fail(route.where, "%s: pool %s holds data, but this route needs a cache, because it %s; " ..
+                     "if any key of that pool may vanish, give it cache = true; otherwise, %s",
+                     route.title, name, harm, for_data)
+        end
+    end
+
+    -- Puts a limit on lifetimes directly above each pool below `fields`, where its protocol is known.
+    local function limit_lifetimes(fields, seconds, is_redis)
+        for i, child in ipairs(fields.children) do
+            local node = type(child) == "table" and child.node
+            if node and node.fields then
+                limit_lifetimes(node.fields, seconds, is_redis ~= (node.kind == "bridge"))
+            else
+                local limit = {
+                    children = { child }, ttl = tostring(seconds), is_limit = true, is_redis = is_redis,
+                    label = fields.label,
+                }
+                fields.children[i] = { leaf = "route", node = { kind = "ttl", fields = limit } }
+            end
+        end
+    end
+
+    local TTL_SECONDS_MAX = 30 * 24 * 3600
+
+    local function apply_ttl(route, fields, seconds, is_redis)
+        if seconds == nil and is_redis then
+            lib.fail(route.where, "%s: argument ttl is missing; write the seconds for which the children " ..
+                     "may differ, such as ttl = 3600, or ttl = 0 for no limit", route.title)
+        elseif seconds ~= nil and (seconds < 0 or seconds > TTL_SECONDS_MAX) then
+            lib.fail(route.where, "%s: ttl must be 0 to %d seconds, not %d", route.title, TTL_SECONDS_MAX, seconds)
+        elseif seconds ~= nil and not is_redis then
+            lib.warn(route.where, "%s: ttl has no effect for memcached clients; use route_ttl", route.title)
+        elseif seconds ~= nil and seconds ~= 0 then
+            limit_lifetimes(fields, seconds, true)
+        end
+    end
+
     -- Returns the node of a built-in route.
     function lib.configure_builtin(route, handler, args, ctx)
         check(route, handler, args)
@@ -291,7 +348,14 @@ do
         for i, child in ipairs(fields.children) do
             fields.children[i] = child.name or child  -- A name costs each worker less than a table.
         end
-        return { kind = route.name, fields = fields }
+        local data_pool = find_data_pool(fields)
+        if data_pool ~= nil then
+            check_data_pool(route, args, data_pool)
+        end
+        if handler.replicates then
+            apply_ttl(route, fields, args.ttl, ctx.is_redis)
+        end
+        return { kind = route.name, fields = fields, data_pool = data_pool }
     end
 
     for name, handler in pairs(builtin) do

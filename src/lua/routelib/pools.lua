@@ -4,6 +4,7 @@ do
     local default_ports = { memcache = "11211", redis = "6379" }
     local pool_fields = {
         backends = true, backend_options = true, options = true, protocol = true, ring = true,
+        cache = true,
     }
     local scheme_protocols = {
         redis = "redis", valkey = "redis", memcache = "memcache", memcached = "memcache",
@@ -142,6 +143,18 @@ do
         return keys
     end
 
+    local function options_of(spec)
+        return lib.merge(lib.settings.pool_options, spec.options,
+                         { protocol = spec.protocol, cache = spec.cache })
+    end
+
+    -- Returns whether `name` is a Redis pool or ring whose keys must never vanish.
+    function lib.holds_redis_data(name)
+        local spec = lib.pools[name] and lib.pools[name].spec
+        return spec ~= nil and spec.protocol == "redis" and
+               (spec.ring ~= nil or tostring(options_of(spec).cache) ~= "true")
+    end
+
     local function make_pool(name, where, spec)
         if spec.ring ~= nil then
             return make_ring(name, where, spec)
@@ -154,9 +167,7 @@ do
         if #backends == 0 then
             lib.warn(where, "pools: %s has no backends, so all its requests will fail", name)
         end
-        local options = lib.merge(lib.settings.pool_options, spec.options,
-                                  { protocol = spec.protocol })
-        local done, made = pcall(mcp.pool, backends, options)
+        local done, made = pcall(mcp.pool, backends, options_of(spec))
         if not done then
             lib.fail(where, "pools: %s: %s", name, made)
         end

@@ -9,6 +9,7 @@
 #include "core/request/key_effect.h"
 #include "core/request/redis_answers.h"
 #include "proxy/route/failover_writes.h"
+#include "proxy/route/replicas/further_copies.h"
 
 namespace kvferry::route {
 
@@ -73,7 +74,7 @@ void FailoverRoute::start(RouteRun& run) {
   } else if (options_.shuffles) {
     shuffle(run);
   }
-  if (has_later_holders() || options_.shuffles || run.is_pinned()) {
+  if (has_later_holders() || options_.shuffles || run.is_pinned() || updates_copies(run)) {
     run.hold(followers_of(run));
   }
   go_on(run);
@@ -98,7 +99,7 @@ bool FailoverRoute::may_go_on(RouteRun& run) {
 }
 
 pool::FailedOverKeys FailoverRoute::keys_of_try(RouteRun& run, std::uint32_t number) const {
-  if (setup().is_imitation || !request::may_change(run.request())) {
+  if (setup().is_imitation || options_.has_same_data || !request::may_change(run.request())) {
     return {};
   }
   std::vector<std::uint32_t> failed;
@@ -117,7 +118,15 @@ void FailoverRoute::answer_with(RouteRun& run, std::uint32_t child) const {
       keys_of_try(run, i).commit();
     }
   }
-  run.answer_with(child);
+  if (updates_copies(run)) {
+    update_copies_and_answer(run, child);
+  } else {
+    run.answer_with(child);
+  }
+}
+
+bool FailoverRoute::updates_copies(RouteRun& run) const {
+  return options_.goes_on_after_miss && outdates_copies(run, setup().is_imitation);
 }
 
 bool FailoverRoute::admits_on_later_pin(call::Call& call, const request::RedisCommandOrBlock& ask,
@@ -176,6 +185,9 @@ void FailoverRoute::go_on(RouteRun& run) {
 }
 
 void FailoverRoute::on_wait_over(RouteRun& run) {
+  if (resume_update(run)) {
+    return;
+  }
   if (const auto found = find_answer(run)) {
     answer_with(run, *found);
     return;
@@ -234,7 +246,7 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
 }
 
 void ZoneFailoverRoute::start(RouteRun& run) {
-  if (has_later_holders()) {
+  if (has_later_holders() || updates_copies(run)) {
     run.hold(followers_of(run));
   }
   run.enqueue(0);
@@ -260,7 +272,18 @@ pool::FailedOverKeys ZoneFailoverRoute::keys_of_others(RouteRun& run) const {
                           std::span(all).subspan(1));
 }
 
+bool ZoneFailoverRoute::updates_copies(RouteRun& run) const {
+  return goes_on_after_miss_ && outdates_copies(run, setup().is_imitation);
+}
+
 void ZoneFailoverRoute::on_wait_over(RouteRun& run) {
+  if (resume_update(run)) {
+    return;
+  }
+  if (run.tries == 0 && run.is_ok(0) && updates_copies(run)) {
+    update_copies_and_answer(run, 0);
+    return;
+  }
   if (run.tries != 0 || is_settled_locally(run) || !keys_of_others(run).reserve()) {
     answer(run);
     return;

@@ -1,6 +1,7 @@
 // These routes try other children when one returns an error or, optionally, a miss. A write goes on
 // only if may_repeat_write() allows it, and if the failed children have room to remember its keys
-// (failover_writes.h).
+// (failover_writes.h). A route that goes on after a miss also tells its further children about each
+// write (replicas/further_copies.h).
 //
 // Source:    docs/reference/routelib.md, "Routes" (route_failover and route_zfailover).
 // Threads:   They are used on one worker.
@@ -37,6 +38,8 @@ struct FailoverOptions {
   double budget_burst = 1;
   /// The last child is a null route, which any failed write may reach, because it stores nothing.
   bool ends_in_null = false;
+  /// The children are ways to the same keys, so a write that goes on diverts nothing.
+  bool has_same_data = false;
 };
 
 /// Tries its children in turn until one gives a good reply. If none does, it returns the last miss,
@@ -62,6 +65,7 @@ class FailoverRoute final : public WaitingRoute {
   /// Returns the keys that the try with that number writes in place of the failed ones before it.
   pool::FailedOverKeys keys_of_try(RouteRun& run, std::uint32_t number) const;
   void answer_with(RouteRun& run, std::uint32_t child) const;
+  bool updates_copies(RouteRun& run) const;
   bool may_go_on(RouteRun& run);
   void go_on(RouteRun& run);
   bool spend_budget();
@@ -93,6 +97,7 @@ class ZoneFailoverRoute final : public WaitingRoute {
   void start(RouteRun& run) override;
   void on_wait_over(RouteRun& run) override;
   void answer(RouteRun& run) const;
+  bool updates_copies(RouteRun& run) const;
   bool is_settled_locally(RouteRun& run) const;
   pool::FailedOverKeys keys_of_others(RouteRun& run) const;
 

@@ -33,10 +33,6 @@
 #include "proxy/route/routing_target.h"
 #include "proxy/route/traits/route_table.h"
 
-namespace kvferry::redis {
-class ScriptCache;
-}
-
 namespace kvferry::route {
 
 /// The owner of a route, which receives its events and accounts for its memory.
@@ -67,8 +63,7 @@ struct RouteSetup {
   RouteHost& host;
   std::vector<RouteChild> children;
   const RouteRow* row = &passing_row();
-  ClientOrder* order = nullptr;           // Without one, no hold has an effect.
-  redis::ScriptCache* scripts = nullptr;  // Without one, EVALSHA is passed on unchanged.
+  ClientOrder* order = nullptr;  // Without one, no hold has an effect.
   /// The route stands in for one of memcached's route library or of mcrouter, and treats memcached
   /// requests as that one does.
   bool is_imitation = true;

@@ -17,10 +17,9 @@ struct RouteChild {
   Protocols protocols = Protocols::Memcache;
   /// A route decides itself what the client sees, so it receives quiet requests unchanged.
   bool is_route = false;
-  bool takes_batches = false;  // It is a pool that divides a get of many keys among its servers.
+  bool takes_batches = false;  // It passes a get of many keys to a pool as one request.
   // These describe the child and all routes below it.
   bool takes_holds = false;  // See ClientOrder::hold().
-  bool renames_keys = false;
   bool has_bridge = false;
   bool drops_flags = false;  // A bridge refuses memcached's client flags.
 

@@ -47,7 +47,8 @@ FailoverOptions failover_options(const RouteSpec& spec, const RouteResources& re
           .budget = spec.failover.budget,
           .budget_burst = static_cast<double>(spec.failover.budget_burst),
           .ends_in_null = !spec.children.empty() && spec.children.back().kind == RouteKind::Null &&
-                          spec.failover.sticky == Sticky::Off};
+                          spec.failover.sticky == Sticky::Off,
+          .has_same_data = spec.failover.has_same_data};
 }
 
 /// Returns `children` in a random order in which a child's chance to be first follows its weight.
@@ -224,8 +225,6 @@ RouteChild child_of(NativeRoute& route, const RouteSpec& spec, std::span<const R
   RouteChild child = route.as_child();
   child.takes_holds =
       takes_holds(spec, is_redis) || std::ranges::any_of(children, &RouteChild::takes_holds);
-  child.renames_keys =
-      spec.kind == RouteKind::Rename || std::ranges::any_of(children, &RouteChild::renames_keys);
   child.has_bridge =
       spec.kind == RouteKind::Bridge || std::ranges::any_of(children, &RouteChild::has_bridge);
   child.drops_flags = (spec.kind == RouteKind::Bridge && !spec.keeps_flags) ||

@@ -185,9 +185,8 @@ struct RouteSpec {
   std::vector<double> weights;  // Hash and sticky Failover: empty, or a fraction for each child.
   bool knows_routing_prefix = false;  // Rename, Prefixes: key prefixes come after a routing prefix.
   FillOptions fill;                   // WarmUp, Levels.
-  bool trusts_scripts = false;        // Rename, WarmUp: scripts use only the keys that they declare.
-  /// WarmUp and the routes that replicate: the longest lifetime of what they write, in seconds. 0
-  /// means no limit.
+  bool trusts_scripts = false;        // Rename, WarmUp: scripts use only their declared keys.
+  /// The routes that replicate: the longest lifetime of what they write, in seconds, or 0.
   std::uint32_t write_ttl_max = 0;
 
   // The options of one kind each.

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <utility>
 
 #include "core/base/check.h"
 #include "core/protocol/redis_commands/command_ids.h"
-#include "core/protocol/redis_commands/script_notes.h"
 #include "proxy/fanout/split_get.h"
 #include "proxy/route/batches/batched_get.h"
 #include "proxy/route/order/route_pacing.h"
@@ -65,8 +65,8 @@ class RouteTree::KeyTarget final : public call::Target {
 
 class RouteTree::Entrance final : public call::Target {
  public:
-  Entrance(RouteTree& tree, const Setup& setup, const RouteSpec& spec)
-      : tree_(tree), holds_all_(has_ways_by_command(spec)), scripts_(setup.shared.scripts) {}
+  Entrance(RouteTree& tree, const RouteSpec& spec)
+      : tree_(tree), holds_all_(has_ways_by_command(spec)) {}
 
   void send(call::Call& call, const memcache::Request& request) override {
     hold(call);
@@ -77,13 +77,9 @@ class RouteTree::Entrance final : public call::Target {
     }
   }
   void send(call::Call& call, const redis::Request& request) override {
-    if (request.command.sole_key == 0) [[unlikely]] {
-      scripts_.note(request);
-    }
     serve(call, request::RedisCommandOrBlock(request));
   }
   void execute(call::Call& call, const redis::Block& block) override {
-    scripts_.note(block);
     serve(call, request::RedisCommandOrBlock(block));
   }
 
@@ -102,7 +98,6 @@ class RouteTree::Entrance final : public call::Target {
 
   RouteTree& tree_;
   bool holds_all_;
-  redis::ScriptNotes scripts_;
 };
 
 class RouteTree::Builder {
@@ -110,49 +105,70 @@ class RouteTree::Builder {
   Builder(const Setup& setup, RouteTree& tree) : setup_(setup), tree_(tree), seed_(setup.seed) {}
 
   /// `is_redis` is the protocol of the requests that reach `spec`. Each bridge above it flips that.
-  RouteChild build(const RouteSpec& spec, bool is_redis) {
+  /// `ttl_max` is the lowest limit that a route above has on the lifetime of what it writes, or 0.
+  RouteChild build(const RouteSpec& spec, bool is_redis, std::uint32_t ttl_max) {
     if (spec.kind == RouteKind::Pool) {
-      return {.target = &setup_.pool(spec.pool_name),
-              .protocols = only(is_redis),
-              .takes_batches = true};
+      return build_pool(spec, is_redis, ttl_max);
     }
     const RouteResources resources = take_resources(spec, is_redis);
+    const bool is_bridge = spec.kind == RouteKind::Bridge;
     std::vector<RouteChild> children;
     children.reserve(spec.children.size());
     for (const RouteSpec& child : spec.children) {
-      children.push_back(spec.kind == RouteKind::Bridge ? build_bridged(child, !is_redis)
-                                                        : build(child, is_redis));
+      const std::uint32_t own = ttl_max_of_child(spec, children.size());
+      const bool is_lower = own != 0 && (ttl_max == 0 || own < ttl_max);
+      children.push_back(build(child, is_redis != is_bridge, is_lower ? own : ttl_max));
+      if (is_bridge) {
+        // A route accepts both protocols, and the bridge translates only if its child reports one.
+        children.back().protocols = only(!is_redis);
+      }
     }
     const bool has_only_default = spec.kind == RouteKind::Prefixes && spec.key_prefixes.empty() &&
                                   children.size() == 1 && !is_redis;
     if (spec.kind == RouteKind::Direct || has_only_default) {
       return children.front();
     }
+    return add_route(spec, std::move(children), resources);
+  }
+
+ private:
+  static Protocols only(bool is_redis) { return is_redis ? Protocols::Redis : Protocols::Memcache; }
+
+  /// mcrouter's warm-up limits only the lifetime of its copies.
+  std::uint32_t ttl_max_of_child(const RouteSpec& spec, std::size_t child) const {
+    const bool is_cold = spec.kind == RouteKind::WarmUp && child == TierRoute::kFront;
+    return is_cold && !setup_.is_imitation ? spec.fill.ttl_max : spec.write_ttl_max;
+  }
+
+  /// The limit applies directly above the pool, where its protocol is known.
+  RouteChild build_pool(const RouteSpec& spec, bool is_redis, std::uint32_t ttl_max) {
+    RouteChild pool{.target = &setup_.pool(spec.pool_name), .protocols = only(is_redis)};
+    if (ttl_max != 0) {
+      RouteSpec limit;
+      limit.kind = RouteKind::Ttl;
+      limit.ttl_mode = TtlMode::Max;
+      limit.ttl_text = std::to_string(ttl_max);
+      pool = add_route(limit, {pool}, {.is_redis = is_redis});
+    }
+    pool.takes_batches = true;
+    return pool;
+  }
+
+  RouteChild add_route(const RouteSpec& spec, std::vector<RouteChild> children,
+                       const RouteResources& resources) {
     Host& host = tree_.hosts_.emplace_back(tree_, counters_of(spec));
     const RouteSetup setup{.loop = setup_.loop,
                            .calls = setup_.calls,
                            .host = host,
                            .children = std::move(children),
                            .order = &setup_.order,
-                           .scripts = &setup_.shared.scripts,
                            .is_imitation = setup_.is_imitation};
     tree_.routes_.push_back(make_route(spec, setup, resources));
     KVF_CHECK(tree_.routes_.back() != nullptr);
     if (spec.fill.mover != nullptr && setup_.move_log != nullptr) {
       add_mover(spec, static_cast<TierRoute&>(*tree_.routes_.back()));
     }
-    return child_of(*tree_.routes_.back(), spec, setup.children, is_redis);
-  }
-
- private:
-  static Protocols only(bool is_redis) { return is_redis ? Protocols::Redis : Protocols::Memcache; }
-
-  /// A route accepts both protocols, but the pools below a bridge speak one. The bridge translates
-  /// only if its child reports that.
-  RouteChild build_bridged(const RouteSpec& spec, bool is_redis) {
-    RouteChild child = build(spec, is_redis);
-    child.protocols = only(is_redis);
-    return child;
+    return child_of(*tree_.routes_.back(), spec, setup.children, resources.is_redis);
   }
 
   void add_mover(const RouteSpec& spec, TierRoute& route) {
@@ -216,14 +232,14 @@ std::vector<SharedBucket> make_shared_buckets(const RouteSpec& spec, base::Stead
 RouteTree::RouteTree(const Setup& setup, const RouteSpec& spec)
     : calls_(setup.calls),
       order_(setup.order),
-      entrance_(std::make_shared<Entrance>(*this, setup, spec)),
+      entrance_(std::make_shared<Entrance>(*this, spec)),
       divider_(setup.calls, *this),
       budget_(setup.budget) {
   if (spec.kind == RouteKind::Prefixes) {
     prefixes_ = spec.key_prefixes;
   }
   prefixes_.emplace_back();
-  root_ = Builder(setup, *this).build(spec, setup.is_redis);
+  root_ = Builder(setup, *this).build(spec, setup.is_redis, 0);
   if (setup.is_redis) {
     sources_ = std::make_unique<RouteSources>(spec, setup.pool);
   }

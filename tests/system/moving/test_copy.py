@@ -305,7 +305,7 @@ def test_a_cache_beside_a_ring_node_is_refused_only_if_the_node_keeps_its_keys_t
     assert ("store of a ring's node" if is_shared else "copied 3 keys") in copy(source, port, status=int(is_shared))
 
 
-@pytest.mark.parametrize("route", ["{warmup: {cold: new, warm: old}}", "{levels: {l1: new, l2: old, ttl: 30}}"],
+@pytest.mark.parametrize("route", ["{warmup: {ttl: 0, cold: new, warm: old}}", "{levels: {l1: new, l2: old, ttl: 30}}"],
                          ids=["warmup", "levels"])
 def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides, route):
     warm, cold, other = sides.server(), sides.server(), sides.server()

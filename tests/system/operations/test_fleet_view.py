@@ -48,7 +48,7 @@ def check(folder, old: str, new: str, *options):
 
 GROUPS = "protocol: redis, hash: xxh3, groups: [{name: a, servers: [%s]}, {name: b, servers: [%s]}]"
 SENTINEL = "protocol: redis_sentinel, hash: %s, sentinels: ['" + D + "'], masters: [a, b]"
-DNS = "protocol: redis, hash: %s, servers: ['dns+cache.test:7000']"
+DNS = "protocol: redis, cache: true, hash: %s, servers: ['dns+cache.test:7000']"
 HARMFUL = {
     "hash": (yaml_pool(NAMED), yaml_pool(NAMED, "hash: murmur"), 67),
     "added server": (yaml_pool(NAMED), yaml_pool([*NAMED, D + " d"]), 25),

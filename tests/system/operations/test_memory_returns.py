@@ -14,7 +14,7 @@ kvferry:
   workers: 1
   routes:
     - listen: 127.0.0.1:0
-      default: {allsync: {children: [main]}}
+      default: {allsync: {ttl: 0, children: [main]}}
 main: {protocol: memcache, timeout: 60s, max_inflight: 20000, max_queue_bytes: 256mb, servers: ['%s']}
 """
 

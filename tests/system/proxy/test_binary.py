@@ -348,7 +348,7 @@ def test_native_routes(kvferry, memcached):
       listen: 127.0.0.1:0
       map:
         "a/": { failover: { children: [left, right] } }
-      default: { allsync: { children: [right] } }
+      default: { allsync: { ttl: 0, children: [right] } }
 left: { protocol: memcache, servers: ["127.0.0.1:%d"] }
 right: { protocol: memcache, servers: ["127.0.0.1:%d"] }
 """ % (left.port, right.port)

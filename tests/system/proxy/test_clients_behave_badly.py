@@ -158,7 +158,8 @@ def test_a_lack_of_descriptors_ejects_no_backend(memcached, kvferry):
 def test_checks_without_a_descriptor_eject_no_backend(redis_server, kvferry):
     """They go on when there is one again: a server that freezes then is found."""
     server = redis_server()
-    proxy = kvferry(pool("main", [server.port], protocol="redis", on_down="next", check_interval="50ms", check_timeout="500ms", fall=2))
+    proxy = kvferry(pool("main", [server.port], protocol="redis", cache=True, on_down="next",
+                         check_interval="50ms", check_timeout="500ms", fall=2))
     with server.client() as direct:
         wait_for(lambda: b"cmd=ping" in direct.value("CLIENT", "LIST"), 10, "the server is checked")
         with without_descriptors(proxy):

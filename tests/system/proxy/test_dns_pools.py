@@ -90,7 +90,7 @@ class Site:
         return started
 
     def config(self, *servers) -> str:
-        return pool("main", servers, 7777, protocol=self.protocol, timeout="30s", connect_timeout="30s") + (
+        return pool("main", servers, 7777, protocol=self.protocol, cache=True, timeout="30s", connect_timeout="30s") + (
             "kvferry:\n  workers: 2\n" + self.admin.settings)
 
     def start_example(self, name: str):
@@ -247,7 +247,7 @@ def test_tls_verifies_the_name_of_each_entry(site, tmp_path):
         site.start_servers([host], redis_options=["--port", 0, "--tls-port", PORT, "--tls-cert-file", issued.cert,
                                                   "--tls-key-file", issued.key, "--tls-auth-clients", "no"])
     site.publish(HOSTS[:3], names)
-    site.start_with(pool("main", ["dns+cache.test:%d" % PORT, "dns+other.test:%d" % PORT], 7777, protocol="redis",
+    site.start_with(pool("main", ["dns+cache.test:%d" % PORT, "dns+other.test:%d" % PORT], 7777, protocol="redis", cache=True,
                          timeout="30s", connect_timeout="30s", tls="{ca: %s}" % authority.cert))
     site.wait_servers(addresses_of(HOSTS[:3]))
     client = site.client()

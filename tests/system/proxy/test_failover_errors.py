@@ -61,7 +61,7 @@ def test_only_reads_go_on_above_a_rate_limit(kvferry, redis_server, redis_wire):
     assert client.value("GET", "k") == b"spare"
 
 
-@pytest.mark.parametrize("route", FAILOVERS + ["{allfastest: {children: [a, b], miss: true}}"])
+@pytest.mark.parametrize("route", FAILOVERS + ["{allfastest: {ttl: 0, children: [a, b], miss: true}}"])
 def test_a_burst_that_fills_the_queue_gets_errors_and_no_misses(kvferry, memcached, fake_backend, wire, route):
     first = fake_backend(serve_gets, hides_checks=True)
     client = wire(kvferry(config(route, "memcache", first.port, memcached().port, "timeout: 20s, max_inflight: 1")).port())

@@ -16,7 +16,7 @@ REFUSED = (
 LISTENERS = {
     "pool": "main: {protocol: memcache, listen: '127.0.0.1:0', servers: ['%s']}\nkvferry:\n",
     "route": "main: {protocol: memcache, servers: ['%s']}\nkvferry:\n  routes:\n    - listen: 127.0.0.1:0\n"
-             "      default: {allsync: {children: [main]}}\n",
+             "      default: {allsync: {ttl: 0, children: [main]}}\n",
 }
 
 

@@ -165,7 +165,7 @@ def test_a_script_that_changes_its_pool_fails_no_request(scripted, redis_wire, c
 @pytest.mark.parametrize("keys", ["protocol: redis_cluster, servers: ['127.0.0.1:1']",
                                   "protocol: redis_sentinel, sentinels: ['127.0.0.1:1'], masters: [m]",
                                   "protocol: redis, groups: [{name: g, servers: ['127.0.0.1:1']}]",
-                                  "protocol: redis, servers: ['dns+localhost:1']"])
+                                  "protocol: redis, cache: true, servers: ['dns+localhost:1']"])
 def test_a_pool_whose_servers_can_change_is_refused_as_the_store_of_a_ring_node(tmp_path, keys):
     node = (Path(__file__).resolve().parents[3] / "examples/ring/rack-a.yml").read_text().partition("\nmemory:")[0]
     file = tmp_path / "node.yml"

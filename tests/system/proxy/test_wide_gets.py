@@ -56,7 +56,7 @@ def test_a_ring_returns_every_key(tmp_path, io, wire):
 
 def test_a_full_queue_is_an_error_of_mget_even_where_failed_parts_count_as_misses(kvferry, redis_server, redis_wire):
     servers = [redis_server().port for _ in range(2)]
-    text = pool("main", servers, protocol="redis", on_partial='"null"', split_batch=1, max_inflight=2)
+    text = pool("main", servers, protocol="redis", cache=True, on_partial='"null"', split_batch=1, max_inflight=2)
     client = redis_wire(kvferry(one_worker(text)).port())
     for key in KEYS[:20]:
         assert client.value("SET", key, "v") == b"OK"

@@ -149,7 +149,7 @@ def routes(keys: str, child: str = "guarded") -> str:
 
 RING = ("ring: {datacenter: d, rack: a, tokens: '1', listen: '127.0.0.1:1', dyn_listen: '127.0.0.1:3', data_store: 0, "
         "store: guarded}\n")
-GUTTERED = "main: {protocol: redis, listen: '127.0.0.1:1', servers: ['127.0.0.1:3'], on_down: pool, gutter: guarded%s}\n"
+GUTTERED = "main: {protocol: redis, listen: '127.0.0.1:1', servers: ['127.0.0.1:3'], cache: true, on_down: pool, gutter: guarded%s}\n"
 LISTENING = GUARDED.replace("{", "{listen: '127.0.0.1:3', ")
 NO_PASSWORD = "asks for no password, but leads to pool 'guarded'"
 DOORS = {

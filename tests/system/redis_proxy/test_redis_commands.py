@@ -114,7 +114,8 @@ def test_commands_that_servers_tell_of(kvferry, two, fake_backend, redis_wire):
 
 def test_a_server_that_is_down(kvferry, two, redis_wire):
     """DEL, MGET and MSET of keys on two servers, one of them gone."""
-    clients = {rule: redis_wire(kvferry(config(two, on_partial=rule, restart_wait="0s")).port()) for rule in ("error", "element", "null")}
+    clients = {rule: redis_wire(kvferry(config(two, cache=True, on_partial=rule, restart_wait="0s")).port())
+               for rule in ("error", "element", "null")}
     clients["error"].value("MSET", *pairs(NAMES, "v"))
     left = [name for name in NAMES if name in keys_on(two[0])]
     two[1].kill()
@@ -328,7 +329,7 @@ def test_wait(kvferry, two, redis_server, redis_wire):
 
 
 def test_events_are_counted(kvferry, two, redis_wire):
-    proxy = kvferry("kvferry:\n  admin: { listen: 127.0.0.1:0 }\n" + config(two, on_partial="null"))
+    proxy = kvferry("kvferry:\n  admin: { listen: 127.0.0.1:0 }\n" + config(two, cache=True, on_partial="null"))
     admin = re.search(r"admin: listening address=127\.0\.0\.1:(\d+)", proxy.log()).group(1)
 
     def event(name: str) -> int:

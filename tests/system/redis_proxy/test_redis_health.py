@@ -30,7 +30,7 @@ def fill(client):
 
 
 def test_keys_of_a_server_that_is_down_go_to_the_next(kvferry, three, redis_wire):
-    proxy = kvferry(redis_pool(three, on_down="next"))
+    proxy = kvferry(redis_pool(three, cache=True, on_down="next"))
     client = redis_wire(proxy.port())
     fill(client)
     before = [keys_on(server) for server in three]
@@ -48,7 +48,7 @@ def test_keys_of_a_server_that_is_down_go_to_the_next(kvferry, three, redis_wire
 
 
 def test_a_server_is_emptied_before_it_is_used_again(kvferry, three, redis_wire):
-    proxy = kvferry(redis_pool(three, on_return="flush", databases=2))
+    proxy = kvferry(redis_pool(three, cache=True, on_return="flush", databases=2))
     client = redis_wire(proxy.port())
     fill(client)
     with three[1].client() as direct:

@@ -350,7 +350,8 @@ def test_reload_tells_whether_it_was_done(proxy, redis_wire):
 
 @pytest.mark.parametrize("on_down", ["keep", "rehash"])
 def test_servers_leave_and_come_back_as_told(kvferry, servers, redis_wire, on_down):
-    proxy = kvferry(TWO_WORKERS + pool("main", [server.port for server in servers], protocol="redis", timeout=30000, on_down=on_down))
+    proxy = kvferry(TWO_WORKERS + pool("main", [server.port for server in servers], protocol="redis", timeout=30000,
+                                       cache=True, on_down=on_down))
     client, operator = redis_wire(proxy.port()), redis_wire(proxy.port())
     one, other = two_apart(client)
     owner = pairs(client.value("KVFERRY", "EXPLAIN", "GET", one))[b"server"].decode()

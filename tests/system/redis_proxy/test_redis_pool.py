@@ -333,7 +333,7 @@ def test_a_frozen_server_costs_its_keys_the_timeout(kvferry, two, redis_wire):
 
 
 def test_mget_of_which_a_part_fails(kvferry, two, redis_wire):
-    config = {style: kvferry(redis_pool(two, on_partial=style, timeout=1000)) for style in ("error", "element", "null")}
+    config = {style: kvferry(redis_pool(two, cache=True, on_partial=style, timeout=1000)) for style in ("error", "element", "null")}
     with redis_wire(config["error"].port()) as client:
         client.value("MSET", *(word for name in NAMES for word in (name, "x")))
     lost = keys_on(two[0])

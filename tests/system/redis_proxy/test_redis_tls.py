@@ -153,7 +153,7 @@ def test_a_server_without_tls(authority, redis_server, kvferry, redis_wire):
 
 def test_a_server_that_comes_back(authority, secure_server, kvferry, redis_wire):
     server = secure_server(authority.issue("back"), "--requirepass", "secret")
-    proxy = kvferry(secure_pool([server], authority, redis_auth="secret", on_down="rehash", delete_log_size="64kb",
+    proxy = kvferry(secure_pool([server], authority, redis_auth="secret", cache=True, on_down="rehash", delete_log_size="64kb",
                                 server_failure_limit=1))
     client = redis_wire(proxy.port(), "secret")
     assert_serves(client)

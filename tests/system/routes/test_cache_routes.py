@@ -74,7 +74,7 @@ def test_levels_report_the_ttl_of_the_item_and_not_of_its_copy(routed, more):
 
 
 def test_a_warm_up_from_levels_copies_the_ttl_of_the_item(routed):
-    client, a, b, c = routed("warmup: {cold: a, warm: {levels: {l1: b, l2: c, ttl: 600}}}")
+    client, a, b, c = routed("warmup: {ttl: 0, cold: a, warm: {levels: {l1: b, l2: c, ttl: 600}}}")
     b.set("k", ttl=600)
     c.set("k", ttl=86400)
     assert [client.get("k") for _ in range(2)] == [b"v"] * 2
@@ -123,7 +123,7 @@ def test_cas_binary_keys_and_large_values(routed, tiers):
         assert [each.get("big%d" % len(value)) for each in (client, client, a)] == [value] * 3
 
 
-@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "", "levels: {l1: {warmup: {cold: a, warm: c}}, l2: b, ttl: 600}"])
+@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "", "levels: {l1: {warmup: {ttl: 0, cold: a, warm: c}}, l2: b, ttl: 600}"])
 def test_racing_fills_undo_no_delete_and_lose_no_increment(routed, wire, route):
     client, _, b, *_ = routed(route, workers=4)
     keys = [b"k%d" % number for number in range(300)]
@@ -176,7 +176,7 @@ def test_a_failed_invalidation_is_reported(routed):
 
 
 def test_a_dead_warm_pool_can_count_as_empty(routed):
-    client, _, b = routed("warmup: {cold: a, warm: {failover: {children: [b, {null: {}}]}}}")
+    client, _, b = routed("warmup: {ttl: 0, cold: a, warm: {failover: {children: [b, {null: {}}]}}}")
     b.server.kill()
     client.set("k")
     assert (client.get("k"), client.get("none")) == (b"v", None)
@@ -212,7 +212,7 @@ def test_the_phases_of_a_migration(routed, elapsed, owners, kept):
 
 
 def test_the_first_child_answers_for_all(routed):
-    client, a, b, c = routed("allfirst: {children: [a, b, c]}")
+    client, a, b, c = routed("allfirst: {ttl: 0, children: [a, b, c]}")
     b.server.kill()
     client.set("k")
     wait_for(lambda: c.get("k"), 5, "the last child has the item")
@@ -221,7 +221,7 @@ def test_the_first_child_answers_for_all(routed):
 
 
 def test_the_majority_decides_and_a_tie_gives_the_worst(routed):
-    client, a, b, c = routed("allmajority: {children: [a, b, c]}")
+    client, a, b, c = routed("allmajority: {ttl: 0, children: [a, b, c]}")
     for server, key in [(a, "one"), (b, "two"), (c, "two")]:
         server.set(key)
     assert (client.get("one"), client.get("two")) == (None, b"v")
@@ -231,7 +231,7 @@ def test_the_majority_decides_and_a_tie_gives_the_worst(routed):
 
 
 def test_the_worst_reply_of_all(routed):
-    client, _, b = routed("allsync: {children: [a, b], reply: worst}")
+    client, _, b = routed("allsync: {ttl: 0, children: [a, b], reply: worst}")
     b.set("k")
     client.ask(b"get k\r\ndelete k\r\n", END + b"NOT_FOUND\r\n")
     assert b.get("k") is None
@@ -358,7 +358,7 @@ def check(tmp_path, text):
     *((protocol, "levels: {l1: a, l2: b%s}" % more, "such as ttl: 30") for protocol in ("memcache", "redis")
       for more in ("", ", ttl: 0", ", invalidate: false")),
     ("memcache", LEVELS % ", miss_ttl: 0", "such as miss_ttl: 5"),
-    ("memcache", "warmup: {cold: a, warm: a}", "must differ"),
+    ("memcache", "warmup: {ttl: 0, cold: a, warm: a}", "must differ"),
     ("memcache", "levels: {ttl: 9, l1: a, l2: {" * 9 + "null: {}" + "}}" * 9, "more than 8 nested"),
     ("memcache", "regions: {children: {/x/y/: a}, local: /x/z/}", "must be one of the routing prefixes"),
     ("memcache", "regions: {children: {x: a}, local: x}", "is not a routing prefix"),

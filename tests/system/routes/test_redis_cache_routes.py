@@ -113,14 +113,6 @@ def test_in_a_migration_keys_move_by_their_tags(routed):
     assert a.value("EXISTS", *keys) == b.value("EXISTS", *keys) == 0
 
 
-@pytest.mark.parametrize("route, reply", [("allfirst: {%s}", 0), ("allmajority: {%s}", 0), ("allsync: {reply: worst, %s}", 0)])
-def test_the_reply_of_replicated_writes(routed, route, reply):
-    connect, a, b, c = routed(route % "children: [a, b, c]")
-    a.command("SET", "k", "old")
-    assert connect().value("SETNX", "k", "new") == reply
-    wait_for(lambda: b.value("GET", "k") == c.value("GET", "k") == b"new", 5, "all children have the write")
-
-
 def test_a_sticky_failover_watches_keys_where_it_writes_them(routed):
     connect, _, b = routed("failover: {children: [a, b], sticky: worker, weights: [0, 1]}")
     pipeline(connect(), ["INCR k", "WATCH k", "MULTI", "INCR k", "EXEC"])

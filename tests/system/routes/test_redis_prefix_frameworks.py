@@ -13,7 +13,8 @@ PREFIXES = ("shop:", "blog:")
 
 def tenants(server, ports, has_spare_entry=False) -> str:
     """The spare entry changes nothing for the clients, but makes a reload rebuild their routes."""
-    entry = "    - {name: %s, listen: 127.0.0.1:%d, protocol: redis, default: {rename: {child: main, from: '', to: '%s'}}%s}\n"
+    entry = ("    - {name: %s, listen: 127.0.0.1:%d, protocol: redis,\n"
+             "       default: {rename: {child: main, from: '', to: '%s', scripts: trusted}}%s}\n")
     spare = ", map: {unused: main}" if has_spare_entry else ""
     entries = "".join(entry % (prefix[:-1], port, prefix, spare) for port, prefix in zip(ports, PREFIXES))
     pool = "main: {protocol: redis, timeout: 20s, servers: ['%s']}\n" % server.address

@@ -148,7 +148,7 @@ def test_transactions_stay_on_one_way(by_prefix, two, redis_wire):
 
 
 def test_watched_keys_and_commands_that_wait(kvferry, two, redis_wire):
-    port = kvferry(config('map: {"a:": a, "old:": {rename: {child: b, to: "new:"}}}, default: {allsync: {children: [a, b]}}',
+    port = kvferry(config('map: {"a:": a, "old:": {rename: {child: b, to: "new:"}}}, default: {allsync: {ttl: 0, children: [a, b]}}',
                           a=two[:1], b=two[1:])).port()
     client, other = redis_wire(port), redis_wire(port)
     for key in ("a:1", "old:1", "x"):
@@ -255,8 +255,8 @@ def test_a_frozen_server_is_left_after_its_wait(kvferry, two, redis_wire):
     client.expect_in_step()
 
 
-@pytest.mark.parametrize("route", ["{allfastest: {children: [a, b]}}", "{allasync: {children: [a, b]}}",
-                                   "{allfastest: {children: [a, {allsync: {children: [a, b]}}]}}"])
+@pytest.mark.parametrize("route", ["{allfastest: {ttl: 0, children: [a, b]}}", "{allasync: {ttl: 0, children: [a, b]}}",
+                                   "{allfastest: {ttl: 0, children: [a, {allsync: {ttl: 0, children: [a, b]}}]}}"])
 def test_no_write_overtakes_a_large_one_that_nobody_waits_for(kvferry, two, redis_wire, route):
     text = config("default: " + route, a=two[:1], b=two[1:]).replace("timeout: 2s", "timeout: 30s, connect_timeout: 30s")
     client = redis_wire(kvferry(text).port(), seconds=ANSWER_SECONDS)
@@ -270,7 +270,7 @@ def test_no_write_overtakes_a_large_one_that_nobody_waits_for(kvferry, two, redi
 
 
 def test_writes_to_all(kvferry, two, redis_wire):
-    client = redis_wire(kvferry(config("default: {readwrite: {read: a, write: {allsync: {children: [a, b]}}}}", a=two[:1], b=two[1:])).port(),
+    client = redis_wire(kvferry(config("default: {readwrite: {read: a, write: {allsync: {ttl: 0, children: [a, b]}}}}", a=two[:1], b=two[1:])).port(),
                         seconds=ANSWER_SECONDS)
     big = bytes(range(256)) * (BIG_BYTES >> 8)
     assert client.value("SET", "big", big) == b"OK"
@@ -340,10 +340,10 @@ def test_routes_change_under_load(kvferry, two, redis_wire):
     """Kinds of routes and pools come and go while clients are served."""
     port = free_port()
     texts = [config(entry, port=port, workers=2, a=two[:1], b=two[1:]) for entry in (
-        "default: {readwrite: {read: a, write: {allsync: {children: [a, b]}}}}",
+        "default: {readwrite: {read: a, write: {allsync: {ttl: 0, children: [a, b]}}}}",
         'map: {"k:": {rename: {child: a, to: "k:"}}}, default: b',
         "default: {failover: {children: [a, b]}}, map: {z: b}",
-        'default: a, map: {"never:": {allsync: {children: [b, a]}}}')]
+        'default: a, map: {"never:": {allsync: {ttl: 0, children: [b, a]}}}')]
     proxy = kvferry(texts[0], ports=[port])
     problems, rounds, is_ending = [], [0], threading.Event()
 

@@ -9,12 +9,12 @@ from support import redis_route_files, route_files
 from support.wire import storage
 
 ROUTES = {
-    "warmup": "{warmup: {cold: a, warm: b}}",
+    "warmup": "{warmup: {ttl: 0, cold: a, warm: b}}",
     "levels": "{levels: {l1: a, l2: b, ttl: 300, miss_ttl: 300}}",
     "rename": "{rename: {child: a, from: 'app:', to: 'renamed:'}}",
     "chunks": "{chunks: {child: a, size: 1000}}",
-    "nested": "{warmup: {cold: {rename: {child: {chunks: {child: a, size: 1000}}, from: 'app:', to: 'x'}}, warm: b}}",
-    "allsync": "{allsync: {children: [b, a]}}",
+    "nested": "{warmup: {ttl: 0, cold: {rename: {child: {chunks: {child: a, size: 1000}}, from: 'app:', to: 'x'}}, warm: b}}",
+    "allsync": "{allsync: {ttl: 0, children: [b, a]}}",
     "split": "{split: {child_a: a, child_b: b}}",
     "bridge": "{bridge: {child: a, flags: prefix}}",
 }

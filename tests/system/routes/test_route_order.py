@@ -8,13 +8,13 @@ from support.redis_route_files import calls_of
 from support.routed_servers import contents, pipeline, send_all, wait_equal
 from support.wire import storage
 
-WARMUP = "{warmup: {cold: a, warm: b}}"
+WARMUP = "{warmup: {ttl: 0, cold: a, warm: b}}"
 LEVELS = "{levels: {l1: a, l2: b, ttl: 30}}"
 EXPIRY = "{ttl: {child: a, ttl: 600, mode: max}}"
 
 
 @pytest.mark.parametrize("routes", [
-    (WARMUP, "map: {'other:': a}, default: " + WARMUP), (WARMUP, "a"), (EXPIRY, "a"), (EXPIRY, "{allsync: {children: [a, c]}}")])
+    (WARMUP, "map: {'other:': a}, default: " + WARMUP), (WARMUP, "a"), (EXPIRY, "a"), (EXPIRY, "{allsync: {ttl: 0, children: [a, c]}}")])
 def test_a_reload_keeps_the_order_of_a_pipeline(redis_route, routes):
     routed = redis_route(routes[0])
     sent = 0
@@ -33,13 +33,13 @@ def test_a_reload_keeps_the_order_of_a_pipeline(redis_route, routes):
 
 @pytest.mark.parametrize("children", ["[%s, c]" % LEVELS, "[c, %s]" % LEVELS])
 def test_a_route_that_is_named_twice_keeps_the_order(memcached_route, children):
-    client = memcached_route("{commands: {delete: {allfirst: {children: %s}}, all: %s}}" % (children, LEVELS)).client
+    client = memcached_route("{commands: {delete: {allfirst: {ttl: 0, children: %s}}, all: %s}}" % (children, LEVELS)).client
     client.send(storage("set", "page", b"1") + storage("set", "page", b"2") + b"delete page noreply\r\nmg page\r\n" +
                 storage("set", "page", b"3") + b"delete page noreply\r\n" + storage("set", "page", b"4") + b"mg page v\r\n")
     client.expect(b"STORED\r\nSTORED\r\nEN\r\nSTORED\r\nSTORED\r\nVA 1\r\n4\r\n")
 
 
-@pytest.mark.parametrize("route", [EXPIRY, "{allfirst: {children: [b, %s]}}" % EXPIRY])
+@pytest.mark.parametrize("route", [EXPIRY, "{allfirst: {ttl: 0, children: [b, %s]}}" % EXPIRY])
 def test_a_flush_overtakes_no_write(redis_route, route):
     routed = redis_route(route)
     assert pipeline(routed.client, "HSET user name Ada", "HSET user mail none", "DBSIZE", "HSET user age 36", "FLUSHDB",
@@ -62,14 +62,16 @@ def test_a_message_does_not_overtake_a_write_to_another_pool(redis_route, public
 
 
 def test_a_watched_transaction_does_not_overtake_on_a_lagging_child(redis_route):
-    routed = redis_route("{allmajority: {children: [a, b, c]}}")
+    routed = redis_route("{allmajority: {ttl: 0, children: [a, b, c]}}")
     assert pipeline(routed.client, "WATCH stock", "MULTI", "SET stock 0", "EXEC")[-1] == [b"OK"]
     routed.servers["a"].freeze()
     send_all(routed.client, *[("SET", "filler", "x" * 4000)] * 100, "SET stock 1", "WATCH stock", "MULTI", "SET stock 2", "EXEC")
     routed.client.expect_silence()
     routed.servers["a"].thaw()
     assert [value_of(routed.client.receive_reply()) for _ in range(105)][-1] == [b"OK"]
-    assert wait_equal(*map(routed.direct, "abc"))["stock"] == b"2"
+    assert routed.direct("a").value("GET", "stock") == b"2"
+    for direct in map(routed.direct, "bc"):
+        wait_for(lambda direct=direct: direct.value("EXISTS", "filler", "stock") == 1, 5, "the copy is deleted")
 
 
 @pytest.mark.parametrize("cache", ["{nearcache: {ttl: 10s, child: %s}}", "{coalesce: {child: %s}}"])
@@ -89,7 +91,7 @@ def test_a_client_reads_its_own_delete(memcached_route, cache):
 
 @pytest.mark.parametrize("route, command", [
     ("{failover: {children: [a, b]}}", "RPUSH l x"), ("{split: {child_a: a, child_b: b}}", "RPUSH l x"),
-    ("{allfirst: {children: [a, b]}}", "XADD s * f v"), ("{allsync: {children: [a, b]}}", "SPOP e"),
+    ("{allfirst: {ttl: 0, children: [a, b]}}", "XADD s * f v"), ("{allsync: {ttl: 0, children: [a, b]}}", "SPOP e"),
     ("{readwrite: {read: b, write: a}}", "INCR n"), ("{failover: {children: [a], shuffle: true}}", "GET k")])
 def test_a_pipeline_that_needs_no_order_reaches_its_server_at_once(redis_route, route, command):
     routed = redis_route(route)
@@ -117,7 +119,7 @@ def test_a_frozen_mirror_delays_no_request(redis_route):
 @pytest.mark.parametrize("later", [["MULTI", "SELECT 1", "APPEND k y", "EXEC"], ["FLUSHALL", "SELECT 1", "SET k y"],
                                    ["SELECT 1", "HELLO 3", "APPEND k y"]])
 def test_another_connection_to_a_lagging_mirror_overtakes_nothing(redis_route, later):
-    routed = redis_route("{allfirst: {children: [a, b]}}")
+    routed = redis_route("{split: {child_a: a, child_b: b}}")
     routed.servers["b"].freeze()
     pipeline(routed.client, "SELECT 1", *[("SET", "filler", "x" * 4000)] * 100, "SET k x", "SELECT 0")
     send_all(routed.client, *later, "GET k")

@@ -8,8 +8,8 @@ from support.routed_servers import contents, pipeline
 from support.wire import storage
 
 FAILOVER = "{failover: {children: [a, b]}}"
-ZONES = "{zfailover: {local_zone: east, children: {east: a, west: b}}}"
-WARMUP = "{warmup: {cold: a, warm: b}}"
+ZONES = "{zfailover: {local_zone: east, children: {east: a, west: b}, miss: true}}"
+WARMUP = "{warmup: {ttl: 0, cold: a, warm: b}}"
 LEVELS = "{levels: {l1: a, l2: b, ttl: 30}}"
 EXPIRY = "{ttl: {child: a, ttl: 600, mode: max}}"
 
@@ -102,3 +102,15 @@ def test_a_map_refuses_a_subscription_that_would_miss_messages(redis_route):
         assert "the map route refuses" in str(routed.connect().value(*command.split())), command
     for command in ("PSUBSCRIBE page:*", "PSUBSCRIBE s*", "SUBSCRIBE pa", "PSUBSCRIBE __keyspace@0__:page:*"):
         assert routed.connect().value(*command.split())[-1] == 1
+
+
+@pytest.mark.parametrize("route", ["{rename: {child: a, from: '', to: 'shop:'%s}}", "map: {'k': {rename: {child: a, to: 'x'%s}}}",
+                                   "{warmup: {cold: a, warm: b, ttl: 60%s}}"])
+def test_a_script_could_form_a_key_that_the_route_does_not_see_and_needs_trust(redis_route, route):
+    script = ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "k")
+    routed = redis_route(route % "")
+    replies = pipeline(routed.client, script, ("FCALL", "own", 1, "k"), "MULTI", script, "EXEC")
+    assert all("give the route 'scripts: trusted'" in str(reply) for reply in replies[:2]) and isinstance(replies[-1], ReplyError)
+    assert contents(routed.direct("a")) == {}
+    routed.reload(route % ", scripts: trusted")
+    assert routed.client.value(*script) == 1

@@ -77,7 +77,7 @@ def test_failover_when_a_server_dies_under_load(kvferry, memcached, wire):
 
 def test_noreply_is_silent_when_all_fail(kvferry, wire):
     dead = free_port()
-    client = wire(kvferry(config("default: {allsync: {children: [a, a]}}", a=[dead])).port())
+    client = wire(kvferry(config("default: {allsync: {ttl: 0, children: [a, a]}}", a=[dead])).port())
     client.ask(b"set k 0 0 1 noreply\r\nx\r\ndelete k noreply\r\nmn\r\n", b"MN\r\n")
     client.send(b"md k q\r\n")
     assert client.receive_line().startswith(b"SERVER_ERROR ")
@@ -87,7 +87,7 @@ def test_noreply_is_silent_when_all_fail(kvferry, wire):
 @pytest.mark.parametrize("is_routed", [False, True])
 def test_a_key_named_noreply_is_deleted(kvferry, memcached, wire, is_routed):
     ports = [memcached().port]
-    client = wire(kvferry(config("default: {allsync: {children: [a]}}", a=ports) if is_routed else pool("a", ports)).port())
+    client = wire(kvferry(config("default: {allsync: {ttl: 0, children: [a]}}", a=ports) if is_routed else pool("a", ports)).port())
     client.ask(storage("set", "noreply", b"x") + storage("set", "k", b"v"), b"STORED\r\n" * 2)
     client.ask(b"delete noreply\r\nmg k v\r\nget noreply\r\n", b"VA 1\r\nv\r\nEND\r\n")
 
@@ -109,7 +109,7 @@ def test_a_frozen_server_is_left_after_its_wait(kvferry, memcached, wire):
 
 def test_large_values_go_to_all_children(kvferry, memcached, wire):
     servers = [memcached("-I", "16m", "-m", "256"), memcached("-I", "16m", "-m", "256")]
-    proxy = kvferry(config("default: {allsync: {children: [a, b]}}", a=[servers[0].port], b=[servers[1].port]))
+    proxy = kvferry(config("default: {allsync: {ttl: 0, children: [a, b]}}", a=[servers[0].port], b=[servers[1].port]))
     value = bytes(range(256)) * (5 << 12)
     client = wire(proxy.port(), seconds=20)
     client.ask(storage("set", "big", value), b"STORED\r\n")
@@ -135,10 +135,10 @@ def test_routes_and_pools_change_under_load(kvferry, memcached, load, wire):
     servers = [memcached() for _ in range(3)]
     port, second = free_port(), free_port()
     pools = {"a": [servers[0].port], "b": [servers[1].port], "c": [servers[2].port]}
-    fastest = "default: {allfastest: {children: [a, b]}}"
+    fastest = "default: {allfastest: {ttl: 0, children: [a, b]}}"
     proxy = kvferry(config("default: {failover: {children: [a, b, c]}}", port=port, **pools), ports=[port])
     running = load(port, seconds=4, op="mix", **LOAD)
-    for entry in (fastest, 'map: {"k": {allsync: {children: [a, c]}}}, default: b', "default: {random: {children: [a, b, c]}}",
+    for entry in (fastest, 'map: {"k": {allsync: {ttl: 0, children: [a, c]}}}, default: b', "default: {random: {children: [a, b, c]}}",
                   "default: {split: {child_a: b, child_b: c}}, name: renamed"):
         used = {name: ports for name, ports in pools.items() if re.search(r"\b%s\b" % name, entry)}
         reload_and_wait(proxy, config(entry, port=port, **used))
@@ -158,8 +158,8 @@ def test_routes_and_pools_change_under_load(kvferry, memcached, load, wire):
     assert_clean(running.finish())
 
 
-@pytest.mark.parametrize("route", ["{failover: {children: [a, b]}}", "{allfastest: {children: [a, b]}}",
-                                   "{allasync: {children: [a, b]}}", "{failover: {children: [b, a], wait: 1m}}"])
+@pytest.mark.parametrize("route", ["{failover: {children: [a, b]}}", "{allfastest: {ttl: 0, children: [a, b]}}",
+                                   "{allasync: {ttl: 0, children: [a, b]}}", "{failover: {children: [b, a], wait: 1m}}"])
 def test_the_end_with_requests_under_way(kvferry, fake_backend, route):
     """What hangs at backends, answered or not, ends with the program at the deadline."""
     def serve(connection):

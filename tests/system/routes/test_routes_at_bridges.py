@@ -10,7 +10,7 @@ from support.wire import storage
 
 # The pools m and n speak memcached's protocol, and r and s speak Redis.
 ON_REDIS, ON_MEMCACHED = "{bridge: {child: %s, flags: prefix}}", "{bridge: {child: %s}}"
-TIERS = ["{warmup: {cold: %s, warm: %s}}", "{levels: {l1: %s, l2: %s, ttl: 600}}"]
+TIERS = ["{warmup: {ttl: 0, cold: %s, warm: %s}}", "{levels: {l1: %s, l2: %s, ttl: 600}}"]
 NEAR, LIMIT = "{nearcache: {child: %s, ttl: 1m}}", "{ttl: {child: %s, ttl: 9000, mode: max}}"
 CHUNKS, COALESCE = "{chunks: {child: %s, size: 1024}}", "{coalesce: {child: %s}}"
 

@@ -11,12 +11,12 @@ from support.wire import storage, value_reply
 
 VALUE = bytes(range(256)) * 9000  # A session pauses a reply of this size until its turn has come.
 FAILOVER = """  routes:
-   - {listen: 127.0.0.1:0, name: front, default: data, map: {late: {failover: {children: [frozen, data]}}}}
+   - {listen: 127.0.0.1:0, name: front, default: data, map: {late: {failover: {children: [frozen, data], same_data: true}}}}
 frozen: {servers: ["127.0.0.1:%d:1"], timeout: 200ms}
 """
 RENAMING = """  routes:
    - {listen: 127.0.0.1:0, name: front, protocol: redis, default: data,
-      map: {"late:": {failover: {children: [frozen, {rename: {child: data, from: "late:", to: "new:"}}]}}}}
+      map: {"late:": {failover: {children: [frozen, {rename: {child: data, from: "late:", to: "new:"}}], same_data: true}}}}
 frozen: {servers: ["127.0.0.1:%d:1"], redis: true, timeout: 200ms}
 """
 
@@ -64,7 +64,7 @@ def test_the_wait_for_a_delayed_request_survives(kvferry, redis_server, redis_wi
     routed.send(request("GET", "late:key") + request("GET", "big") * 5)
     wait_idle(server)
     if event == "a reload":
-        assert reload(server, config.replace("default: data", "default: {failover: {children: [data, frozen]}}"))
+        assert reload(server, config.replace("default: data", "default: {failover: {children: [data, frozen], same_data: true}}"))
     else:
         routed.close()
     frozen.kill()  # The route now sends the first request to the store.

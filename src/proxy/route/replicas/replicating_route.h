@@ -1,31 +1,29 @@
 // ReplicatingRoute is the base of routes that send a write to more than one child.
 //
-// Its first child leads the requests whose reply must agree with later ones: Redis writes, and all
-// requests with a CAS value. A subclass decides about the others.
+// Its first child leads all Redis requests, and memcached's requests with a CAS value. A subclass
+// decides about the others.
 //
-//   plain:    request --> all children ------------------------> confirm --> first child's reply
-//   special:  request --> first child --its effect--> the others --/
-//   push:     request --> the others ---------------> first child -/
+//   led request                                the first child gets   the others get
+//   Redis: overwrite, delete, expiry, flush    the request            the request
+//   Redis: any other write                     the request            a DEL of its written keys
+//   Redis: GET and MGET, in a race             the request            the request
+//   Redis: any other read                      the request            nothing
+//   memcached: a write with a CAS value        the request            the write, if it succeeds
 //
-// A request is special if the children could run it differently. That holds for the traits Chance,
-// Blocks and Watch, for a recorded script, and for a write with a CAS value. Pins belong to the
-// first child.
+// A further child thus has either the first child's string or no value, unless writes overlap or a
+// child misses one. Pins belong to the first child.
 //
-// A push is a write that can wake a blocking pop, in a route that waits for all children. The pop
-// may come through any worker or proxy, and its effect must find the element on the other children.
+// A mirror gets a copy of each Redis request that is not pinned, and its replies never count.
 //
 // Threads: It is used on one worker.
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
-#include "proxy/route/replicas/effect_route.h"
+#include "core/protocol/redis_commands/key_places.h"
 #include "proxy/route/replicas/key_share.h"
-#include "proxy/route/replicas/redis_copy.h"
 #include "proxy/route/waiting_route.h"
 
 namespace kvferry::route {
@@ -42,11 +40,11 @@ enum class Quorum : std::uint8_t {
 struct Replication {
   Quorum quorum = Quorum::First;
   std::optional<base::Micros> wait{};  // For the quorum.
+  bool wants_hit = false;              // The first child's miss does not end a race.
   bool returns_worst = false;  // A miss or a declined write takes precedence over a success.
+  bool is_mirror = false;      // The second child is a mirror. The next two narrow what it gets.
   KeyShare share{};
   bool writes_only = false;
-  bool is_mirror =
-      false;  // If the second child refuses a write, it deletes the written keys instead.
 };
 
 enum class Severity : std::uint8_t { Success, Negative, Error };
@@ -57,7 +55,6 @@ class ReplicatingRoute : public WaitingRoute {
   ReplicatingRoute(const RouteSetup& setup, Replication replication);
 
   call::Explanation explain(const redis::Request& request) final;
-  std::string_view join(const redis::Request& request, call::BlockPlace& place) final;
   call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) final;
   BatchRule* batch_rule(memcache::Command command) final;
 
@@ -67,44 +64,40 @@ class ReplicatingRoute : public WaitingRoute {
   virtual void on_unled_wait_over(RouteRun& run) = 0;
 
   const Replication& replication() const { return replication_; }
-  /// Returns whether the other children get `request`, which has at most one key.
-  bool is_copied(const request::RouteRequest& request) const;
+  /// Returns false if the mirror does not get `request`.
+  bool is_copied(const request::RouteRequest& request);
 
  private:
-  /// One for each child but the first. They are made at their first use.
-  using EffectRoutes = std::vector<std::unique_ptr<EffectRoute>>;
+  /// What a run has sent to the further children. RouteRun::mark holds it.
+  enum class Spread : std::uint8_t { Unled, AfterFirst, Nothing, Write, Deletion, Race };
+  static Spread spread_of(const RouteRun& run) { return static_cast<Spread>(run.mark); }
 
   void start(RouteRun& run) final;
   void on_wait_over(RouteRun& run) final;
 
-  bool serve_untranslatable(RouteRun& run);
+  bool refuses_untranslatable(RouteRun& run);
   void start_memcache(RouteRun& run);
-  void start_redis(RouteRun& run, request::RouteCommand& command, RequestTraits traits);
-  /// Returns the error for a write that would run on only some children, or an empty text. Sets
-  /// `skips_mirror` if it is the mirror that cannot run the write, and can delete its keys instead.
-  std::string find_obstacle(const request::RedisCommandOrBlock& ask, RequestTraits traits,
-                            bool& skips_mirror) const;
-  void send_redis(RouteRun& run, const request::RouteCommand& command, RequestTraits traits);
-  void send_plain(RouteRun& run);
-  void send_push(RouteRun& run);
-  void send_to_first(RouteRun& run);
-  void send_special(RouteRun& run);
-  void send_effect(RouteRun& run);
-  template <typename Route>
-  void send_through(RouteRun& run, EffectRoutes& routes);
-  void enqueue_others(RouteRun& run, request::RouteRequest& request) const;
-  void confirm(RouteRun& run);
-  bool is_confirmed(RouteRun& run) const;
-  std::uint32_t choose_reply(RouteRun& run) const;
-  void answer(RouteRun& run) const;
+  void finish_conditional(RouteRun& run);
+  void start_redis(RouteRun& run, const request::RedisCommandOrBlock& ask);
+  Spread choose_spread(RouteRun& run, const request::RedisCommandOrBlock& ask);
+  /// Returns the first error with which a child, other than a mirror, would refuse `request`.
+  std::string find_refusal_below(const redis::Request& request) const;
+  /// Sends `others` to the further children, unless it is null, and awaits the quorum.
+  void spread_out(RouteRun& run, Spread spread, request::RouteRequest* others);
+  void await_quorum(RouteRun& run);
   Quorum quorum_of(RouteRun& run) const;
+  bool is_confirmed(RouteRun& run) const;
+  std::optional<std::uint32_t> find_winning_hit(RouteRun& run) const;
+  std::uint32_t choose_reply(RouteRun& run) const;
 
   Replication replication_;
   bool has_bridge_;                                  // A child may refuse even a plain command.
   BatchRule batch_rule_{.child = {.target = this}};  // It takes its own batches, as a pool would.
-  RedisCopy copy_{replication_.share};
-  EffectRoutes stream_orders_;
-  EffectRoutes late_removals_;
+  redis::KeyPlaces keys_;                            // Used within is_copied() only.
 };
+
+/// Answers a write that has run with the error of `child`, which should have dropped or changed
+/// its copy.
+void answer_with_failed_copy(RouteRun& run, std::uint32_t child);
 
 }  // namespace kvferry::route

@@ -21,13 +21,15 @@ std::uint32_t votes_for(const request::RouteReply& reply, Context& context) {
 
 void AllFastestRoute::start_unled(RouteRun& run) {
   run.enqueue_all();
-  if (run.context().wait_until(1, wants_hit_ ? WaitMode::Good : WaitMode::Ok, replication().wait)) {
+  if (run.context().wait_until(1, replication().wants_hit ? WaitMode::Good : WaitMode::Ok,
+                               replication().wait)) {
     on_unled_wait_over(run);
   }
 }
 
 void AllFastestRoute::on_unled_wait_over(RouteRun& run) {
-  answer_with_hit_or_final_error(run, wants_hit_ ? final_errors_ : FinalErrors::Ignore);
+  answer_with_hit_or_final_error(run,
+                                 replication().wants_hit ? final_errors_ : FinalErrors::Ignore);
 }
 
 void AllSyncRoute::start_unled(RouteRun& run) {

@@ -19,15 +19,13 @@ class AllFastestRoute final : public ReplicatingRoute {
  public:
   AllFastestRoute(const RouteSetup& setup, bool wants_hit, std::optional<base::Micros> wait,
                   FinalErrors final_errors = FinalErrors::Ignore)
-      : ReplicatingRoute(setup, {.quorum = Quorum::Any, .wait = wait}),
-        wants_hit_(wants_hit),
+      : ReplicatingRoute(setup, {.quorum = Quorum::Any, .wait = wait, .wants_hit = wants_hit}),
         final_errors_(final_errors) {}
 
  private:
   void start_unled(RouteRun& run) override;
   void on_unled_wait_over(RouteRun& run) override;
 
-  bool wants_hit_;
   FinalErrors final_errors_;
 };
 
@@ -72,9 +70,9 @@ class SplitRoute final : public ReplicatingRoute {
  public:
   explicit SplitRoute(const RouteSetup& setup, const SplitOptions& options = {},
                       bool is_mirror = true)
-      : ReplicatingRoute(setup, {.share = {.percent = options.percent, .sample = options.sample},
-                                 .writes_only = options.writes_only,
-                                 .is_mirror = is_mirror}) {}
+      : ReplicatingRoute(setup, {.is_mirror = is_mirror,
+                                 .share = {.percent = options.percent, .sample = options.sample},
+                                 .writes_only = options.writes_only}) {}
 
  private:
   void start_unled(RouteRun& run) override;

@@ -1,12 +1,21 @@
 #include "proxy/route/tiers/redis_ttl_route.h"
 
+#include <array>
+
 #include "core/base/instant.h"
+#include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
-#include "proxy/route/route_spec.h"
+#include "core/protocol/redis_commands/command_traits.h"
+#include "core/protocol/redis_commands/set_options.h"
+#include "core/protocol/resp/integer.h"
+#include "proxy/route/replicas/write_kinds.h"
 
 namespace kvferry::route {
 
 namespace {
+
+/// A server refuses a TTL near the end of its range, so the route leaves larger ones as they are.
+constexpr std::int64_t kEditedTtlMax = std::int64_t{1} << 48;
 
 /// Slot 0 has the reply to the client's request, and each key has one of the following slots.
 class RedisTtlRun final : public StepRun {
@@ -65,6 +74,48 @@ class RedisTtlRun final : public StepRun {
 
 std::unique_ptr<StepRun> RedisTtlRoute::make_run() {
   return std::make_unique<RedisTtlRun>(*this, ttl_);
+}
+
+void RedisTtlRoute::serve(call::Call& call, const request::RedisCommandOrBlock& ask) {
+  if (!request::may_write(ask.command()) || write_kind_of(ask) == WriteKind::Delete) {
+    pass(call, ask, children().front());
+  } else if (ask.is_block() || !edit(*ask.request)) {
+    StepRoute::serve(call, ask);
+  } else {
+    pass(call, edited_.ask(), children().front());
+    edited_.reset();
+  }
+}
+
+bool RedisTtlRoute::edit(const redis::Request& request) {
+  using redis::Id;
+  const redis::Command& command = request.command;
+  if (ttl_ > base::kRelativeSecondsMax || !redis::has_good_count(command, request.arg_count)) {
+    return false;
+  }
+  edited_.borrow(request::RedisCommandOrBlock(request));
+  std::size_t at = 2;
+  bool is_millis = command.has(redis::Trait::Milliseconds);
+  if (command.id == Id::Set) {
+    const redis::SetOptions options = redis::set_options_of(request.args);
+    if (options.is_malformed || options.keeps_expiry || (options.form && !options.is_relative())) {
+      return false;
+    }
+    if (!options.form) {
+      return edited_.splice(request.args.size(), 0,
+                            std::to_array<std::string_view>({"EX", std::to_string(ttl_)}));
+    }
+    at = options.expiry_at;
+    is_millis = !options.form->is_in_seconds;
+  } else if (!command.has(redis::Trait::SetsWithTtl) &&
+             ((command.id != Id::Expire && command.id != Id::Pexpire) || request.arg_count != 3)) {
+    return false;
+  }
+  const std::int64_t limit = is_millis ? ttl_ * 1000 : ttl_;
+  std::int64_t asked = 0;
+  return resp::read_integer(request.args[at], asked) && asked <= kEditedTtlMax &&
+         (asked <= limit ||
+          edited_.splice(at, 1, std::to_array<std::string_view>({std::to_string(limit)})));
 }
 
 std::string RedisTtlRoute::blocking_refusal(const redis::Command& command) const {

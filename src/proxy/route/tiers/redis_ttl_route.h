@@ -1,5 +1,6 @@
-// RedisTtlRoute limits the TTL of every key that a Redis command or transaction writes. Most
-// commands cannot carry a TTL, so it follows each write with EXPIRE ... LT, which needs Redis 7.
+// RedisTtlRoute limits the TTL of every key that a Redis command or transaction writes. It
+// edits the commands that carry a relative TTL, such as SET. It follows the other writes with
+// EXPIRE ... LT, which needs Redis 7.
 //
 // Threads: It is used on one worker.
 #pragma once
@@ -19,8 +20,12 @@ class RedisTtlRoute final : public StepRoute {
  private:
   std::unique_ptr<StepRun> make_run() override;
   std::string blocking_refusal(const redis::Command& command) const override;
+  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
+  /// Makes `edited_` the request with a limited TTL. Returns false if it cannot carry the limit.
+  bool edit(const redis::Request& request);
 
   std::int64_t ttl_;
+  request::RouteCommand edited_;  // Used within serve() only.
 };
 
 }  // namespace kvferry::route

@@ -107,6 +107,7 @@ class StepRoute : public NativeRoute {
 
  protected:
   virtual std::unique_ptr<StepRun> make_run() = 0;
+  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
   /// Returns the error for a blocking command that the route cannot serve although its row allows
   /// it, or an empty text. The other blocking commands go straight to the owner.
   virtual std::string blocking_refusal(const redis::Command& /*command*/) const { return {}; }
@@ -115,7 +116,6 @@ class StepRoute : public NativeRoute {
   friend class StepRun;
   class Pin;
 
-  void serve(call::Call& call, const request::RedisCommandOrBlock& ask) final;
   call::Target* next_target(const redis::Command& command, std::string_view key) final;
 
   StepRun& take_run();

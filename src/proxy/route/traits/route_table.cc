@@ -22,7 +22,7 @@ constexpr std::array<TraitColumn, kRequestTraits> kColumns = {{
     {"watch", "`WATCH` and its transaction", "it needs a connection to one server"},
     {"cursor", "`SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`", "its cursor belongs to one server"},
     {"script", "`EVAL`, `EVALSHA`, `FCALL`, `SCRIPT` and `FUNCTION`",
-     "it depends on the scripts of one server"},
+     "it needs a script, whose commands the route cannot see"},
     {"CAS", "memcached's `gets`, `gats`, `cas`, and the meta flags `c` and `C`",
      "its CAS value belongs to one server"},
     {"names", "Commands whose reply names keys, such as `BLPOP`, `LMPOP` and `XREAD`",
@@ -72,12 +72,23 @@ bool confines(const RouteSpec& spec) {
          !rename.new_prefix.empty() && rename.new_prefix != rename.old_prefix;
 }
 
+bool is_untrusted(const RouteSpec& spec) {
+  return !spec.trusts_scripts && !spec.fill.moves;
+}
+
+bool confines_untrusted(const RouteSpec& spec) {
+  return confines(spec) && is_untrusted(spec);
+}
+
 // The first row that applies counts. The columns are:
 //
 //   chance, blocking, watch, cursor, script, CAS, names, hidden keys, database, listing, census,
 //   flush, channel, no key
 using enum RouteKind;
 constexpr std::string_view kWithMiss = "with `miss: true`";
+constexpr std::string_view kUseScan = "use SCAN, and UNLINK to delete the keys";
+constexpr std::string_view kTrustScripts =
+    "if its scripts use only the keys that they get in KEYS, give the route 'scripts: trusted'";
 // clang-format off
 constexpr RouteRow kRows[] = {
     {Prefixes,     "map",         ".......x.xxR.R", shares_pool, "whose routes share a pool"},
@@ -91,21 +102,23 @@ constexpr RouteRow kRows[] = {
     {Null,         "null",        ".xx..........."},
     {Error,        "error",       ".xx..........."},
     {Random,       "random",      ".1111.......1."},
-    {Failover,     "failover",    "...1.....xx...", looks_further, kWithMiss},
+    {Failover,     "failover",    ".xx1...xxxxx..", looks_further, kWithMiss},
     {Failover,     "failover",    "...1.........."},
-    {ZoneFailover, "zfailover",   "1111.....xx...", looks_further, kWithMiss},
+    {ZoneFailover, "zfailover",   "1xx1...xxxxx..", looks_further, kWithMiss},
     {ZoneFailover, "zfailover",   "1111.........."},
-    {AllFastest,   "allfastest",  "RRR1RR...xx...", looks_further, kWithMiss},
-    {AllFastest,   "allfastest",  "RRR1RR........"},
-    {AllSync,      "allsync",     "RRR1RR........"},
-    {AllFirst,     "allfirst",    "RRR1RR........"},
-    {AllMajority,  "allmajority", "RRR1RR........"},
-    {Split,        "split",       "RRR1RR........"},
-    {AllAsync,     "allasync",    "Rxx1RR........"},
-    {Rename,       "rename",      "......RR.RxxR.", confines, "that gives every key a prefix",
-     "use SCAN, and UNLINK to delete the keys"},
+    {AllFastest,   "allfastest",  "11111R.xxxx.11", looks_further, kWithMiss},
+    {AllFastest,   "allfastest",  "11111R.xx11.11"},
+    {AllSync,      "allsync",     "11111R.xx11.11"},
+    {AllFirst,     "allfirst",    "11111R.xx11.11"},
+    {AllMajority,  "allmajority", "11111R.xx11.11"},
+    {AllAsync,     "allasync",    "1xx11R.xx11.11"},
+    {Split,        "split",       ".111.R........"},
+    {Rename,       "rename",      "....x.RR.RxxR.", confines_untrusted,
+     "that gives every key a prefix, without `scripts: trusted`", kUseScan},
+    {Rename,       "rename",      "......RR.RxxR.", confines, "that gives every key a prefix", kUseScan},
     {Rename,       "rename",      "......RR.R..R."},
     {Ttl,          "ttl",         ".......xx....."},
+    {WarmUp,       "warmup",      ".x..x..xxxxx..", is_untrusted, "without `scripts: trusted`"},
     {WarmUp,       "warmup",      ".x.....xxxxx.."},
     {Levels,       "levels",      ".x.....xxxxx..", writes_only_first, "with `invalidate: false`"},
     {Levels,       "levels",      ".x.....xx..x.."},
@@ -158,7 +171,9 @@ std::string refusal_text(const RouteRow& row, std::string_view command, std::str
 std::string refusal_text(const RouteRow& row, std::string_view command, RequestTraits refused) {
   KVF_CHECK(refused != 0);
   const TraitColumn& column = kColumns.at(static_cast<std::size_t>(std::countr_zero(refused)));
-  return refusal_text(row, command, fmt::format("{}; {}", column.reason, row.advice));
+  const bool lacks_trust = refused == bit_of(RequestTrait::Script) && row.kind != Bridge;
+  return refusal_text(
+      row, command, fmt::format("{}; {}", column.reason, lacks_trust ? kTrustScripts : row.advice));
 }
 
 }  // namespace kvferry::route

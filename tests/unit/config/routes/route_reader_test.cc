@@ -170,13 +170,13 @@ TEST(RouteReader, PoolsMayStandBehindRoutesAndInOtherFiles) {
 }
 
 TEST(RouteReader, TheNumberOfRoutesIsLimited) {
-  std::string wide = "    - {listen: \"h:1\", default: {allsync: {children: &l [";
+  std::string wide = "    - {listen: \"h:1\", default: {allsync: {ttl: 0, children: &l [";
   for (std::size_t i = 0; i < kRouteChildrenMax; ++i) {
     wide += i == 0 ? "a" : ",a";
   }
   wide += "]}}, map: {";
   for (int i = 0; i < 50; ++i) {
-    wide += "m" + std::to_string(i) + ": {allsync: {children: *l}}, ";
+    wide += "m" + std::to_string(i) + ": {allsync: {ttl: 0, children: *l}}, ";
   }
   wide += "z: b, y: c}}\n";
   const Loaded loaded = load_routes(wide);

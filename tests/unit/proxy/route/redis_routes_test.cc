@@ -67,24 +67,25 @@ TEST_F(RedisKindsTest, WritesToAllAnswerWithTheFirstError) {
   EXPECT_FALSE(outcome.is_done);
   z_.answer("+OK\r\n");
   EXPECT_EQ(outcome.bytes,
-            "-ERR kvferry: the command has run on the route's first child, but another child "
+            "-ERR kvferry: the command has run on one child of the route, but another child "
             "answered: ERR no\r\n");
 }
 
-TEST_F(RedisKindsTest, AChildWithOtherDataDoesNotFailAWriteToAll) {
+TEST_F(RedisKindsTest, AWriteThatNeedsTheOldValueDeletesItsKeysOnTheFurtherChildren) {
   AllSyncRoute all(redis_setup());
-  x_.answer_at_once = z_.answer_at_once = "+OK\r\n";
-  y_.answer_at_once = "-ERR no such key\r\n";
-  EXPECT_EQ(ask(all, "lset k 0 v").bytes, "+OK\r\n");
+  x_.answer_at_once = ":7\r\n";
+  y_.answer_at_once = z_.answer_at_once = ":0\r\n";
+  EXPECT_EQ(ask(all, "sunionstore k a b").bytes, ":7\r\n");
+  ask(all, "scard k");
+  ask(all, "set k v nx");
+  ask(all, "set k v ex 5");
+  EXPECT_EQ(y_.take(), (Texts{"DEL k", "DEL k", "set k v ex 5"}));
 }
 
 TEST_F(RedisKindsTest, AnswersOfNobodyAreThoseOfAnEmptyServer) {
   AllAsyncRoute all(redis_setup());
   EXPECT_EQ(ask(all, "hgetall k", resp::Version::Three).bytes, "%0\r\n");
-  for (FakeRedis* target : {&x_, &y_, &z_}) {
-    EXPECT_EQ(target->take(), Texts{"hgetall k"});
-    target->answer("%0\r\n");
-  }
+  x_.answer("%0\r\n");
   NullRoute null(setup({}));
   EXPECT_EQ(ask(null, "del a b").bytes, ":0\r\n");
 }
