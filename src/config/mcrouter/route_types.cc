@@ -25,7 +25,7 @@ const Node* lower_group(Handles& handles, Fields& route, std::string_view kind) 
   }
   return out.route(at, kind,
                    {{"children", out.list(at, children)},
-                    {"ttl", out.number(at, 0)},
+                    {"ttl", kind == "random" ? nullptr : out.number(at, 0)},
                     {"reply", kind == "allsync" ? out.text(at, "worst") : nullptr}});
 }
 

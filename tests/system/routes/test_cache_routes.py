@@ -250,11 +250,11 @@ def test_a_sticky_failover_keeps_one_child_until_it_fails(routed, wire):
 
 
 def test_a_delete_goes_on_until_it_finds_the_key(routed):
-    client, _, b, c = routed("failover: {children: [a, b, c], miss: true, miss_deletes: true}")
+    client, _, b, c = routed("failover: {children: [a, b, c], miss_deletes: true}")
     b.set("k", b"b")
     c.set("k", b"c")
     client.ask(b"delete k\r\n", b"DELETED\r\n")
-    assert client.get("k") == b"c"
+    assert c.get("k") == b"c"
     client.ask(b"md k\r\nmd k\r\n", b"HD\r\nNF\r\n")
 
 

@@ -21,7 +21,8 @@ FIXED = "protocol: redis, servers: [ONE one, TWO two]"
 GROUPS = "protocol: redis, groups: [{name: one, servers: [ONE]}, {name: two, servers: [TWO]}]"
 CLUSTER = "protocol: redis_cluster, servers: [SEED]"
 SENTINEL = "protocol: redis_sentinel, sentinels: [WATCHER], masters: [main]"
-BASES = {"Keys for pools with replicas": GROUPS, "Keys for Redis Cluster": CLUSTER, "Keys for Sentinel": SENTINEL,
+REPLICA_READS = SENTINEL + ", read_your_writes: 1h"  # Otherwise the file asks for reads that may lag.
+BASES = {"Keys for pools with replicas": SENTINEL, "Keys for Redis Cluster": CLUSTER, "Keys for Sentinel": SENTINEL,
          "Keys for groups": GROUPS, "Keys for durable stores": "protocol: store, durable: OWN"}
 
 # A value for each setting that is neither a bool nor a choice, with the other settings that it needs. The test tries every
@@ -66,7 +67,7 @@ REDIS_ROUTES = [
     "failover: {children: {x: data, y: same}, local_zone: y, same_data: true}",
     "failover: {%s, same_data: true, sticky: worker, salt: s, weights: [1, 1]}" % TO_TWO,
     "split: {child_a: data, child_b: spare, percent: 50, writes_only: true, key_range: [0, 0.9]}",
-    "split: {child_a: data, child_b: spare, keys: [k]}", "ratelim: {child: data, limit: 9, fillrate: 9, tickrate: 1, global: true}",
+    "split: {child_a: data, child_b: spare, keys: [k]}", "ratelim: {child: data, limit: 99, fillrate: 99, tickrate: 1, global: true}",
     "ratelim: {child: data, limit: 1, fail_until_limit: true}", "rename: {child: data, from: '', to: 'x:', scripts: trusted}",
     "nearcache: {child: data, ttl: 1ms, max_value: 1kb, memory: 1mb, mode: ttl}", "levels: {l1: spare, l2: data, ttl: 1}",
 ]
@@ -107,7 +108,7 @@ def settings() -> dict:
     for title, table in re.findall(r"^## (Keys (?:for|of) .*)\n((?:(?!## ).*\n)*)", text, re.MULTILINE):
         for name, kind in re.findall(r"^\| `(\w+)` \| ([^|]*) \|", table, re.MULTILINE):
             assert name in VALUES or name in CHOICES, "decide whether '%s' needs a cache, and give it an entry here" % name
-            base = BASES.get(title, GROUPS if name == "read" else FIXED)
+            base = BASES.get(title, REPLICA_READS if name == "read" else FIXED)
             if name in CHOICES:
                 words = ["true", "false"] if kind == "bool" else re.sub("^one of |, or a mapping", "", kind).split(", ")
                 for case in ("%s: %s" % (name, word) for word in words):
@@ -242,7 +243,7 @@ def test_everything_else_keeps_each_acknowledged_write_through_outages(kvferry, 
     servers = [redis_server("--appendonly", "yes", "--appenddirname", name, "--appendfsync", "no") for name in ("one", "two")]
     with contextlib.ExitStack() as ends:
         cluster = ends.enter_context(RedisCluster(tmp_path, primaries=1))
-        sentinel = ends.enter_context(SentinelSetup(tmp_path, replicas=0))
+        sentinel = ends.enter_context(SentinelSetup(tmp_path, down_after_ms=600_000))
         secure = redis_server("--tls-port", tls_port := free_port(), "--tls-cert-file", certificate.cert, "--tls-key-file",
                               certificate.key, "--tls-auth-clients", "no")
         all_servers = [*servers, secure, *cluster.primaries, sentinel.primary()]
@@ -253,13 +254,20 @@ def test_everything_else_keeps_each_acknowledged_write_through_outages(kvferry, 
         names = [name for name in cases if name not in {*NEEDS_CACHE, *FOR_MEMCACHED, "dns+", "dnssrv+"}]
         routes = [("redis", route) for route in REDIS_ROUTES] + [("memcache", route) for route in MEMCACHED_ROUTES]
         text = routes_text(routes, tmp_path) + "".join(pool_text("pool%d" % at, cases[name], tmp_path) for at, name in enumerate(names))
+        assert [(names[int(error["pool"][4:])], error["message"]) for error in errors_of(text, tmp_path)] == []
         proxy = kvferry(filled(text, {"ONE": servers[0].address, "TWO": servers[1].address, "SEED": cluster.seeds[0],
                                       "WATCHER": sentinel.addresses[0]}))
         wait_for(lambda: len(proxy.listeners()) == text.count("listen:"), 20, "all listeners are open")
-        writers = [Writer(name, redis_wire(proxy.port("pool%d" % at), *["secret"] * (name == "redis_auth")))
-                   for at, name in enumerate(names)]
-        writers += [Writer("r%d" % at, redis_wire(proxy.port("route%d" % at))) if protocol == "redis" else
-                    MemcachedWriter("r%d" % at, wire(proxy.port("route%d" % at))) for at, (protocol, _) in enumerate(routes)]
+        ports = dict(proxy.listeners())
+
+        def admitted(at: int):
+            """With `auth_mode: passthrough`, a client is closed if its first request times out."""
+            client = redis_wire(ports["pool%d" % at], *["secret"] * (names[at] == "redis_auth"))
+            return client.value("EXISTS", "none") == 0 and client
+
+        writers = [Writer(name, wait_for(lambda at=at: admitted(at), 60, name)) for at, name in enumerate(names)]
+        writers += [Writer("r%d" % at, redis_wire(ports["route%d" % at])) if protocol == "redis" else
+                    MemcachedWriter("r%d" % at, wire(ports["route%d" % at])) for at, (protocol, _) in enumerate(routes)]
 
         def play(waiting: list) -> list:
             for writer in waiting:

@@ -130,14 +130,14 @@ items: {protocol: memcache, timeout: 2s, servers: ["127.0.0.1:%d"]}
     wire(items.port).ask(b"get k\r\n", value_reply("k", b"y") + b"END\r\n")
 
 
-@pytest.mark.parametrize("kind", ["random", "failover", "allsync"])
+@pytest.mark.parametrize("kind", ["random: {", "failover: {", "allsync: {ttl: 600, "])
 def test_a_bridge_translates_for_a_child_that_is_a_route(kvferry, memcached, redis_server, wire, redis_wire, kind):
     objects, items = redis_server(), memcached()
     proxy = kvferry("""kvferry:
   routes:
-    - {name: one, listen: "127.0.0.1:0", default: {bridge: {child: {%s: {children: [objects, objects]}}}}}
-    - {name: two, listen: "127.0.0.1:0", protocol: redis, default: {bridge: {child: {%s: {children: [items, items]}}}}}
-objects: {protocol: redis, timeout: 5s, servers: ["127.0.0.1:%d"]}
+    - {name: one, listen: "127.0.0.1:0", default: {bridge: {child: {%schildren: [objects, objects]}}}}}
+    - {name: two, listen: "127.0.0.1:0", protocol: redis, default: {bridge: {child: {%schildren: [items, items]}}}}}
+objects: {protocol: redis, cache: true, timeout: 5s, servers: ["127.0.0.1:%d"]}
 items: {protocol: memcache, timeout: 5s, servers: ["127.0.0.1:%d"]}
 """ % (kind, kind, objects.port, items.port))
     cache, client = wire(proxy.port("one")), redis_wire(proxy.port("two"))

@@ -29,7 +29,7 @@ def pipeline(client, lines):
 @TIERS
 @pytest.mark.parametrize("version", [2, 3])
 def test_a_pipeline_gets_the_replies_of_one_server(routed, redis_server, redis_wire, tiers, version):
-    connect, a, b = routed(tiers % "")
+    connect, a, b = routed(tiers % (", scripts: trusted" * tiers.startswith("warmup")))
     client, plain = connect(version=version), redis_wire(redis_server().port, version=version)
     reads = ["MGET s t n", "HGETALL h", "LRANGE l 0 -1", "SCARD e", "ZSCORE z a", "XLEN x", "EXISTS s t h l n n", "TYPE n"]
     for script in ["GET s", "GET h", "GET n", "HGET h none", "HLEN s", "TTL h", "INCR s", "INCR t", "SET s 1", "SET s 1 NX",

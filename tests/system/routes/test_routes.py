@@ -184,8 +184,8 @@ def test_the_example(kvferry, memcached, wire):
     proxy = kvferry(text)
     main, other = (wire(server.port) for server in servers.values())
     client = wire(proxy.port())
-    other.ask(storage("set", "sess:1", b"far"), b"STORED\r\n")
-    client.ask(b"get sess:1\r\n", value_reply("sess:1", b"far") + b"END\r\n")
+    client.ask(storage("set", "sess:1", b"near"), b"STORED\r\n")
+    main.ask(b"get sess:1\r\n", value_reply("sess:1", b"near") + b"END\r\n")
     client.ask(storage("set", "user:1", b"u"), b"STORED\r\n")
     for direct in (main, other):
         direct.ask(b"get user:1\r\n", value_reply("user:1", b"u") + b"END\r\n")

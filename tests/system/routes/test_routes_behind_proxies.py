@@ -16,18 +16,19 @@ from support.wire import storage, value_reply
 CLIENTS = Path(__file__).parents[1] / "clients"
 KEYS = ["key%d" % number for number in range(30)]
 BOTH = {"children": ["far", "same"]}
+REPLICAS = {**BOTH, "ttl": 600}
 # Two pools name the same proxy. "gone" stands for a cache that never has anything.
 GONE = {"null": {}}
 ROUTES = {
     "direct": {"child": "far"}, "failover": BOTH,
     "zfailover": {"children": {"here": "far", "there": "same"}, "local_zone": "here"},
-    "allfastest": BOTH, "allsync": BOTH, "allfirst": BOTH, "allmajority": BOTH, "allasync": BOTH,
+    "allfastest": REPLICAS, "allsync": REPLICAS, "allfirst": REPLICAS, "allmajority": REPLICAS, "allasync": REPLICAS,
     "split": {"child_a": "far", "child_b": GONE}, "readwrite": {"read": "far", "write": "same"}, "random": {"children": ["far"]},
     "ttl": {"child": "far", "ttl": 600, "mode": "max"}, "ratelim": {"child": "far", "limit": 100000},
     "nearcache": {"child": "far", "ttl": "1s"}, "coalesce": {"child": "far"}, "chunks": {"child": "far", "size": 4},
     "commands": {"get": "same", "all": "far"}, "rename": {"child": "far", "from": "unused", "to": "other"},
     "prefixes": {"map": {"key1": "same"}, "default": "far"}, "regions": {"children": {"/a/b/": "far"}, "local": "/a/b/"},
-    "hash": BOTH, "warmup": {"cold": "far", "warm": GONE}, "levels": {"l1": GONE, "l2": "far", "ttl": 60},
+    "hash": BOTH, "warmup": {"cold": "far", "warm": GONE, "ttl": 0}, "levels": {"l1": GONE, "l2": "far", "ttl": 60},
     "migrate": {"from": "same", "to": "far", "start": 1},
 }
 
@@ -122,7 +123,7 @@ def use_program(*argv):
 def test_pipelining_clients_stay_in_step_while_a_server_fails(kvferry, mcrouter, memcached, form, fault, use):
     healthy, failing = memcached(), memcached()
     if form == "yaml":
-        port = kvferry(routes_file({"allfirst": {"children": ["both", GONE]}}, both=[healthy.port, failing.port])).port()
+        port = kvferry(routes_file({"allfirst": {"children": ["both", GONE], "ttl": 600}}, both=[healthy.port, failing.port])).port()
     else:
         route = {"type": "AllInitialRoute", "children": ["PoolRoute|both", "NullRoute"]}
         port = mcrouter({"pools": pools(both=[healthy, failing]), "route": route}, "--server-timeout", 300).port()
