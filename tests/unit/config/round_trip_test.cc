@@ -181,8 +181,11 @@ TEST(RoundTrip, KeysOfAPool) {
   const Entries ch3 = {{"listen", "h:1"}, {"servers", "[h:2:1]"}, {"distribution", "ch3"}};
   const Entries redis = {{"protocol", "redis"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   Entries dependent = redis;  // Has the keys that other keys require.
-  dependent.insert(
-      {{"present_as", "cluster"}, {"on_down", "pool"}, {"gutter", "store"}, {"delete_log", "/d"}});
+  dependent.insert({{"present_as", "cluster"},
+                    {"cache", "true"},
+                    {"on_down", "pool"},
+                    {"gutter", "store"},
+                    {"delete_log", "/d"}});
   const Entries cluster = {{"protocol", "redis_cluster"}, {"listen", "h:1"}, {"servers", "[h:2]"}};
   const Entries sentinel = {{"redis", "true"},
                             {"listen", "h:1"},
@@ -266,8 +269,8 @@ TEST(RoundTrip, ArgumentsOfEachKindOfRoute) {
     }
     if (kind.kind == route::RouteKind::NearCache) {
       arguments["ttl"] = "5s";
-    } else if (kind.kind == route::RouteKind::Levels) {
-      arguments["ttl"] = "5";  // Only YAML requires it, so the table does not.
+    } else if (has_key(kind.keys, "ttl")) {
+      arguments["ttl"] = "5";  // The rules of some routes require it, with a hint.
     } else if (kind.kind == route::RouteKind::Regions) {
       arguments["children"] = "{/a/b/: store, /c/d/: other}";
     }

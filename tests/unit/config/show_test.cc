@@ -25,7 +25,8 @@ constexpr const char* kFiles[] = {
     "\"odd name: #1\":\n  protocol: redis\n  redis_auth: file:/etc/pw\n  redis_db: 3\n"
     "  listen: h:1\n  servers: [h:1, i:2, \"j:3 \\u00e9\"]\n  distribution: rendezvous\n"
     "  hash: xxh3\n  ketama_naming: libmemcached\n  on_down: rehash\n  on_partial: null\n"
-    "  max_queue_bytes: 1536kb\n  max_inflight: 1\n  backoff_min: 1ms\n  backoff_max: 1h\n"
+    "  cache: true\n  max_queue_bytes: 1536kb\n  max_inflight: 1\n  backoff_min: 1ms\n  "
+    "backoff_max: 1h\n"
     "  connect_timeout: 1500ms\n  stall_timeout: 1s\n  body_timeout: 2s\n  timeout: 0\n  "
     "preconnect: true\n  queue_timeout: 70ms\n  restart_wait: 0s\n  idle_check: 5m\n  retries: 0\n"
     "  retry_reads: false\n  retry_writes: idempotent\n  retry_budget: 50\n  error_detail: full\n"
@@ -57,10 +58,10 @@ constexpr const char* kFiles[] = {
     "kvferry:\n  users: [user default off, \"user b on >file:/x ~a:* &* +@all (+get)\"]\n",
     "a:\n  protocol: store\n  listen: h:1\nkvferry:\n  acl_file: \"a b.acl\"\n",
     "a:\n  protocol: redis\n  listen: h:1\n  servers: [h:2]\n  on_down: pool\n  gutter: \"b #\"\n"
-    "  gutter_ttl: 70s\n  breaker: true\n  connect_rate: 200\n  flush_delay_us: 50\n"
+    "  cache: true\n  gutter_ttl: 70s\n  breaker: true\n  connect_rate: 200\n  flush_delay_us: 50\n"
     "  delete_log: /a b\n  delete_log_size: 1mb\n  delete_log_overflow: flush\n"
     "  slow_lane: [eval, \"@slow\"]\n  info_keyspace: sum\n\"b #\":\n  protocol: redis\n"
-    "  listen: h:3\n  servers: [h:4]\n"
+    "  cache: true\n  listen: h:3\n  servers: [h:4]\n"
     "c:\n  protocol: redis\n  listen: h:5\n  servers: [h:6]\n  auth_mode: passthrough\n"
     "  max_user_lanes: 9\n",
     "a:\n  protocol: store\nb:\n  protocol: store\n  listen: h:9\n"
@@ -116,7 +117,7 @@ TEST(Show, LeavesOutNoKey) {
       "  servers: [h:1]\n  tls: {verify: none}\n  present_as: cluster\n  cluster_announce: h:1\n"
       "  latency_monitors: {a: {commands: [get], buckets_us: [1]}}\n  commands: {m.get: {}}\n"
       "  emulate: {server: valkey}\n  queue_timeout: 1s\n  stall_timeout: 9s\n  on_down: pool\n"
-      "  gutter: b\n  slow_lane: [sort]\nb:\n  protocol: store\n"
+      "  cache: true\n  gutter: b\n  slow_lane: [sort]\nb:\n  protocol: store\n"
       "m: {listen: h:9, servers: [h:1:1], distribution: ch3, hash_salt: s, ch3_weights: [1],\n"
       "    delete_log: /d}\n"
       "c: {protocol: redis_cluster, listen: h:2, servers: [h:1], rewrite: {a: b}, zones: {a: z},\n"

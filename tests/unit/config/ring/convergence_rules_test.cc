@@ -213,7 +213,7 @@ TEST_F(ConvergenceRulesTest, ASeedProviderMayNameTheOrderingDatacenter) {
 
 TEST_F(ConvergenceRulesTest, RefusesAStoreThatMovesOrDropsKeys) {
   const auto pool = [](const std::string& keys) {
-    return "own: {protocol: redis, servers: ['a:1', 'b:1'], " + keys + "}\n";
+    return "own: {protocol: redis, cache: true, servers: ['a:1', 'b:1'], " + keys + "}\n";
   };
   EXPECT_EQ(findings_on(pool("on_down: keep"), kOverPool), "");
   for (const std::string& text :

@@ -88,7 +88,7 @@ TEST(RouteReader, ReadsTheArgumentsOfEachKind) {
   EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.value_bytes_max, 65536U);
   EXPECT_EQ(default_of("{nearcache: {child: a, ttl: 1s}}").near.memory_bytes, 64U << 20U);
   EXPECT_EQ(default_of("{split: {child_b: b, child_a: a}}").children[0].pool_name, "a");
-  EXPECT_TRUE(
+  EXPECT_FALSE(
       default_of("{zfailover: {children: {e: a, w: b}, local_zone: w}}").goes_on_after_miss);
   EXPECT_EQ(default_of("{ratelim: {child: a, limit: 9}}").rate_limit.bucket.tick,
             base::Millis(1000));

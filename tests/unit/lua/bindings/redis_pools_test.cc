@@ -43,7 +43,8 @@ class RedisPoolsTest : public testing::Test, private ConfigHost {
 };
 
 TEST_F(RedisPoolsTest, AFixedPoolTakesItsKeysAndIgnoresAllOthers) {
-  ASSERT_EQ(make("protocol = 'redis', databases = 2^16, same_slot = 'strict', on_down = 'rehash', "
+  ASSERT_EQ(make("protocol = 'redis', cache = true, databases = 2^16, same_slot = 'strict', "
+                 "on_down = 'rehash', "
                  "read = 'nonsense', prefer = 1, retries = 99, password = 'other'"),
             "");
   EXPECT_EQ(pool_.redis.databases, 65536U);
@@ -93,7 +94,7 @@ TEST_F(RedisPoolsTest, AReadTableMayInheritFieldsAndHaveUnusedOnes) {
 
 TEST_F(RedisPoolsTest, AnErrorNamesItsOption) {
   for (const std::string option :
-       {"databases = 65537", "on_down = 'next'", "refresh_interval = 0.009",
+       {"databases = 65537", "on_down = 'next'", "on_down = 'rehash'", "refresh_interval = 0.009",
         "tryagain_timeout = 3601", "tryagain_timeout = 0/0", "clusterdown_wait = -1", "max_lag = 0",
         "password = false", "masters = { 'a' }", "rewrite = {}", "seed = 'a'", "zone = 'a b'"}) {
     const std::string error = make("protocol = 'redis_cluster', " + option);
