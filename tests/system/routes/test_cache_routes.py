@@ -123,7 +123,8 @@ def test_cas_binary_keys_and_large_values(routed, tiers):
         assert [each.get("big%d" % len(value)) for each in (client, client, a)] == [value] * 3
 
 
-@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "", "levels: {l1: {warmup: {ttl: 0, cold: a, warm: c}}, l2: b, ttl: 600}"])
+@pytest.mark.parametrize("route", [WARMUP % "", LEVELS % "",
+                                   "levels: {l1: {warmup: {ttl: 0, cold: a, warm: c}}, l2: b, ttl: 600}"])
 def test_racing_fills_undo_no_delete_and_lose_no_increment(routed, wire, route):
     client, _, b, *_ = routed(route, workers=4)
     keys = [b"k%d" % number for number in range(300)]

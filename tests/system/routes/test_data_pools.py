@@ -29,19 +29,22 @@ BASES = {"Keys for pools with replicas": SENTINEL, "Keys for Redis Cluster": CLU
 # choice of the rest. None stands for a setting that its base pool has.
 VALUES = {
     **dict.fromkeys("listen servers timeout sentinels masters groups durable protocol dialect redis cache".split()),
-    **dict.fromkeys("client_connections backlog server_connections server_failure_limit bulk_lanes retries retry_budget fall rise "
-                    "max_pins max_blocked split_batch tracking_table_keys max_user_lanes databases flush_delay_us".split(), "2"),
-    **dict.fromkeys("max_inflight connect_rate txn_max_commands max_args".split(), "100"),
+    **dict.fromkeys("client_connections backlog server_connections server_failure_limit bulk_lanes retries retry_budget fall "
+                    "rise max_pins max_blocked split_batch tracking_table_keys max_user_lanes databases".split(), "2"),
+    **dict.fromkeys("max_inflight connect_rate txn_max_commands max_args flush_delay_us".split(), "100"),
     **dict.fromkeys("server_retry_timeout body_timeout slow_client_timeout connect_timeout queue_timeout stall_timeout "
-                    "restart_wait idle_check check_interval return_hold txn_timeout broadcast_timeout wait_max refresh_interval "
-                    "refresh_min max_lag read_your_writes tryagain_timeout clusterdown_wait gutter_ttl backoff_min".split(), "100ms"),
+                    "restart_wait idle_check check_interval return_hold txn_timeout broadcast_timeout wait_max "
+                    "refresh_interval refresh_min max_lag read_your_writes tryagain_timeout clusterdown_wait gutter_ttl "
+                    "backoff_min".split(), "100ms"),
     **dict.fromkeys("client_idle_timeout client_max_age handshake_timeout check_timeout".split(), "1h"),
     **dict.fromkeys("reply_buffer max_queue_bytes delete_log_size durable_memory txn_max_bytes max_merge_bytes max_bulk "
                     "max_request_bytes script_cache_bytes".split(), "8mb"),
     "backoff_max": None, "hash_tag": "'{}'", "redis_db": "1", "db_base": "2", "delete_log": "OWN", "zone": "east",
-    "redis_auth": "secret, redis_user: named", "server_auth": "secret, redis_user: named", "redis_user": "named, server_auth: secret",
+    "redis_auth": "secret, redis_user: named", "server_auth": "secret, redis_user: named",
+    "redis_user": "named, server_auth: secret",
     "server_credentials": "[{match: one, user: named, password: secret}]", "tls": "{verify: none}",
-    "sentinel_auth": "secret, sentinel_user: named", "sentinel_user": "named, sentinel_auth: secret", "gutter": "spare, on_down: pool",
+    "sentinel_auth": "secret, sentinel_user: named", "sentinel_user": "named, sentinel_auth: secret",
+    "gutter": "spare, on_down: pool",
     "cluster_announce": "127.0.0.1:1, present_as: cluster", "hash_salt": "salt, distribution: ch3",
     "ch3_weights": "[1, 1], distribution: ch3", "allow": "[flushdb]", "deny": "[keys]", "slow_lane": "[lrange]",
     "client_output_limit": "normal 1mb 0 0", "latency_monitors": "{reads: {commands: [get], buckets_us: [100]}}",
@@ -49,9 +52,10 @@ VALUES = {
     "allow_nodes": "[127.0.0.0/8]", "zones": "{ONE: east}",
 }
 CHOICES = set("hash distribution tcpkeepalive reuseport preconnect auto_eject_hosts present_as error_style ketama_naming "
-              "hash_routing_prefix on_down on_partial retry_reads retry_writes on_return delete_log_overflow breaker durable_fsync "
-              "transactions resp3 hello_reject same_slot on_gap subscribe_on subscriber_connections unknown_commands split_msetnx "
-              "keyless_scripts sync_functions wait scan_strict error_detail auth_mode info_keyspace read prefer role_source".split())
+              "hash_routing_prefix on_down on_partial retry_reads retry_writes on_return delete_log_overflow breaker "
+              "durable_fsync transactions resp3 hello_reject same_slot on_gap subscribe_on subscriber_connections "
+              "unknown_commands split_msetnx keyless_scripts sync_functions wait scan_strict error_detail auth_mode "
+              "info_keyspace read prefer role_source".split())
 NEEDS = {"on_down: pool": ", gutter: spare", "read: zone": ", zone: east", "read: zone_any": ", zone: east"}
 NEEDS_CACHE = {"on_down: next", "on_down: rehash", "on_down: pool", "gutter", "auto_eject_hosts: true", "on_return: flush",
                "delete_log", "distribution: random", "on_partial: null"}
@@ -67,12 +71,14 @@ REDIS_ROUTES = [
     "failover: {children: {x: data, y: same}, local_zone: y, same_data: true}",
     "failover: {%s, same_data: true, sticky: worker, salt: s, weights: [1, 1]}" % TO_TWO,
     "split: {child_a: data, child_b: spare, percent: 50, writes_only: true, key_range: [0, 0.9]}",
-    "split: {child_a: data, child_b: spare, keys: [k]}", "ratelim: {child: data, limit: 99, fillrate: 99, tickrate: 1, global: true}",
+    "split: {child_a: data, child_b: spare, keys: [k]}",
+    "ratelim: {child: data, limit: 99, fillrate: 99, tickrate: 1, global: true}",
     "ratelim: {child: data, limit: 1, fail_until_limit: true}", "rename: {child: data, from: '', to: 'x:', scripts: trusted}",
     "nearcache: {child: data, ttl: 1ms, max_value: 1kb, memory: 1mb, mode: ttl}", "levels: {l1: spare, l2: data, ttl: 1}",
 ]
 MEMCACHED_ROUTES = [
-    "direct: {child: durable}", "coalesce: {child: durable}", "chunks: {child: durable, size: 2}", "bridge: {child: data, flags: prefix}",
+    "direct: {child: durable}", "coalesce: {child: durable}", "chunks: {child: durable, size: 2}",
+    "bridge: {child: data, flags: prefix}",
     "rename: {child: durable, from: '', to: 'x:', otherwise: prepend, suffix: s, routing_prefix: keep}",
     "prefixes: {map: {'x': durable}, default: durable, skip_routing_prefix: true}",
     "regions: {children: {/east/1/: durable}, local: /east/1/, unknown: local}",
@@ -253,7 +259,8 @@ def test_everything_else_keeps_each_acknowledged_write_through_outages(kvferry, 
         cases["tls"] = "protocol: redis, servers: ['127.0.0.1:%d'], tls: {verify: none}" % tls_port
         names = [name for name in cases if name not in {*NEEDS_CACHE, *FOR_MEMCACHED, "dns+", "dnssrv+"}]
         routes = [("redis", route) for route in REDIS_ROUTES] + [("memcache", route) for route in MEMCACHED_ROUTES]
-        text = routes_text(routes, tmp_path) + "".join(pool_text("pool%d" % at, cases[name], tmp_path) for at, name in enumerate(names))
+        text = routes_text(routes, tmp_path)
+        text += "".join(pool_text("pool%d" % at, cases[name], tmp_path) for at, name in enumerate(names))
         assert [(names[int(error["pool"][4:])], error["message"]) for error in errors_of(text, tmp_path)] == []
         proxy = kvferry(filled(text, {"ONE": servers[0].address, "TWO": servers[1].address, "SEED": cluster.seeds[0],
                                       "WATCHER": sentinel.addresses[0]}))
@@ -306,7 +313,8 @@ def test_a_failover_between_two_ways_to_the_same_keys_deletes_nothing(kvferry, r
             for port in (free_port(), free_port())]
     ports = [way.port() for way in ways]
     client = redis_wire(kvferry(
-        "kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, protocol: redis, default: {failover: {children: [a, b], same_data: true}}}\n" +
+        "kvferry:\n  routes:\n    - {listen: 127.0.0.1:0, protocol: redis, "
+        "default: {failover: {children: [a, b], same_data: true}}}\n" +
         "".join("%s: {protocol: redis, timeout: 20s, backoff_max: 100ms, servers: ['127.0.0.1:%d']}\n" % each
                 for each in zip("ab", ports))).port())
     assert client.value("RPUSH", "jobs", *range(1000)) == 1000
@@ -339,7 +347,8 @@ def test_a_reload_cannot_take_keys_from_a_server_that_stays(kvferry, redis_serve
         assert run("reload", proxy.process.pid).returncode == 0
 
 
-LIBRARY = """pools{ a = { protocol = "redis", backends = { "%s" }, CACHE }, b = { protocol = "redis", backends = { "%s" }, CACHE } }
+LIBRARY = """pools{ a = { protocol = "redis", backends = { "%s" }, CACHE },
+       b = { protocol = "redis", backends = { "%s" }, CACHE } }
 routes{ redis = true, default = ROUTE }
 """
 
@@ -348,7 +357,8 @@ routes{ redis = true, default = ROUTE }
     ('route_failover{ children = { "a", "b" } }', "pool a holds data", ('"b" }', '"b" }, same_data = true')),
     ('route_zfailover{ children = { x = route_direct{ child = "a" }, y = "b" }, local_zone = "x" }', "give it cache = true",
      ("cache = false", "cache = true")),
-    ('route_allsync{ children = { "a", "b" }, ttl = 60 }', "Sentinel, a Redis Cluster or a ring", ("cache = false", "cache = true")),
+    ('route_allsync{ children = { "a", "b" }, ttl = 60 }', "Sentinel, a Redis Cluster or a ring",
+     ("cache = false", "cache = true")),
     ('route_allasync{ children = { "internal" } }', "such as ttl = 3600", ('"internal" }', '"internal" }, ttl = 3600')),
 ], ids=["failover", "zfailover", "allsync", "allasync"])
 def test_the_route_library_has_the_same_rules_for_redis(tmp_path, route, error, cure):
@@ -364,7 +374,8 @@ def test_the_route_library_has_the_same_rules_for_redis(tmp_path, route, error, 
 def test_the_route_library_limits_what_it_replicates(scripted, redis_server, redis_wire):
     servers = [redis_server() for _ in range(2)]
     text = (LIBRARY % tuple(server.address for server in servers)).replace("CACHE", "cache = true")
-    proxy = scripted(text.replace("ROUTE", 'route_allsync{ children = { "a", route_direct{ child = "b" } }, ttl = 600 }'), library=True)
+    route = 'route_allsync{ children = { "a", route_direct{ child = "b" } }, ttl = 600 }'
+    proxy = scripted(text.replace("ROUTE", route), library=True)
     assert pipeline(redis_wire(proxy.port()), "SET k 1", "SET n 1", "INCR n") == [b"OK", b"OK", 2]
     first, second = (pipeline(redis_wire(server.port), "TTL k", "TTL n") for server in servers)
     assert all(500 < ttl <= 600 for ttl in [*first, second[0]]) and second[1] == -2

@@ -3,7 +3,6 @@
 import time
 
 import pytest
-from support.process import wait_for
 from support.redis import request
 from support.cache_route_files import LEVELS, TIERS, TTL_LIMITS, WARMUP, pools_in
 from support.redis_route_files import calls_of, config, transact

@@ -14,7 +14,8 @@ EXPIRY = "{ttl: {child: a, ttl: 600, mode: max}}"
 
 
 @pytest.mark.parametrize("routes", [
-    (WARMUP, "map: {'other:': a}, default: " + WARMUP), (WARMUP, "a"), (EXPIRY, "a"), (EXPIRY, "{allsync: {ttl: 0, children: [a, c]}}")])
+    (WARMUP, "map: {'other:': a}, default: " + WARMUP), (WARMUP, "a"), (EXPIRY, "a"),
+    (EXPIRY, "{allsync: {ttl: 0, children: [a, c]}}")])
 def test_a_reload_keeps_the_order_of_a_pipeline(redis_route, routes):
     routed = redis_route(routes[0])
     sent = 0

@@ -36,7 +36,8 @@ def pools_in(route):
 
 def config(protocol, route, ports):
     return "kvferry: {workers: 1, routes: [{listen: '127.0.0.1:0', protocol: %s, default: %s}]}\n" % (protocol, route) + "".join(
-        "%s: {protocol: %s, cache: true, timeout: 30s, servers: ['127.0.0.1:%d']}\n" % (name, "redis" if name in "rs" else "memcache", port)
+        "%s: {protocol: %s, cache: true, timeout: 30s, servers: ['127.0.0.1:%d']}\n"
+        % (name, "redis" if name in "rs" else "memcache", port)
         for name, port in ports.items())
 
 

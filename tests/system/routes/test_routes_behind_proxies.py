@@ -123,7 +123,8 @@ def use_program(*argv):
 def test_pipelining_clients_stay_in_step_while_a_server_fails(kvferry, mcrouter, memcached, form, fault, use):
     healthy, failing = memcached(), memcached()
     if form == "yaml":
-        port = kvferry(routes_file({"allfirst": {"children": ["both", GONE], "ttl": 600}}, both=[healthy.port, failing.port])).port()
+        route = {"allfirst": {"children": ["both", GONE], "ttl": 600}}
+        port = kvferry(routes_file(route, both=[healthy.port, failing.port])).port()
     else:
         route = {"type": "AllInitialRoute", "children": ["PoolRoute|both", "NullRoute"]}
         port = mcrouter({"pools": pools(both=[healthy, failing]), "route": route}, "--server-timeout", 300).port()
