@@ -24,9 +24,9 @@ WITHOUT_SERVERS = {"null": "{'null': {}}", "error": "{error: {text: closed}}"}
 
 
 def tree_of(kind: str) -> Node:
-    if kind in ("random", "bridge"):
+    if kind in ("random", "bridge", "same_data"):
         return Node(kind, servers=(0,))
-    if kind == "allasync":  # It answers as `null` does, so only a mirror shows what it has done.
+    if kind == "allasync":  # It answers as `null` does, so only a mirror can have it.
         return Node("split", POOLS[:2], "async")
     return Node(kind, POOLS[:1 if kind in WITH_ONE_CHILD else 3 if kind == "allmajority" else 2], VARIANTS.get(kind, ""))
 

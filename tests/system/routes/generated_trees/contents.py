@@ -2,19 +2,16 @@
 
 import collections
 
-from generated_trees.files import is_listed_for_mirror
 from generated_trees.judge import is_same_ttl
 from generated_trees.memcache_judge import MemcacheJudge
 from generated_trees.network import Failure
 from generated_trees.plan import Plan
-from generated_trees.redis_judge import KEY
-from generated_trees.redis_recipes import KEYS, Transaction, keys_of
+from generated_trees.redis_recipes import KEYS, keys_of
 from generated_trees.stage import REFERENCE, Stage
 from generated_trees.trees import ANSWERING_EARLY, REPLICATING, WITH_SPARES, Node
 
 Item = collections.namedtuple("Item", "value ttl")  # The value is None if a route stores it in a form of its own.
 MEMCACHE_KEYS = keys_of("snw")
-SPLIT_BY_KEY = {"MSET", "DEL", "UNLINK", "MGET", "EXISTS", "TOUCH"}
 # Returns the database, name, value and TTL of each key, without what each server chooses for itself.
 LIST_KEYS = """
 local function fields(flat) local map = {} for i = 1, #flat, 2 do map[flat[i]] = flat[i + 1] end return map end
@@ -46,33 +43,16 @@ return found"""
 
 
 def check_contents(stage: Stage, plan: Plan, has_grown: bool):
-    """Returns a function for each `split` with `percent`. It checks the mirror's share once all keys have been written again."""
     reader = _Reader(stage, plan)
     held = reader.contents(plan.tree if has_grown else plan.tree.at_start(), "")
     reader.compare("the servers hold other data", "the routes' servers", reader.server(plan.protocol, REFERENCE, ""), held)
-    return reader.share_checks
-
-
-def _entangled_keys(plan: Plan) -> set:
-    """Returns the keys of requests that need several keys at once, which a partial mirror cannot follow."""
-    keys, watched = set(), []
-    for step in plan.steps:
-        for request in getattr(step, "requests", ()) + getattr(step, "beside", ()):
-            if isinstance(request, Transaction):
-                words, watched = [word for command in request.commands for word in command] + watched, []
-            else:
-                words = () if isinstance(request, str) or request[0] in SPLIT_BY_KEY else request
-                watched += request[1:] if request[0] == "WATCH" else ()
-            named = set(filter(KEY.fullmatch, words))
-            keys |= named if len(named) > 1 or "SORT" in words else set()
-    return keys
 
 
 class _Reader:
     """Contents map a database and the client's name of a key to an Item."""
 
     def __init__(self, stage: Stage, plan: Plan):
-        self._stage, self._plan, self.share_checks = stage, plan, []
+        self._stage, self._plan = stage, plan
 
     def server(self, protocol: str, number: int, prefix: str) -> dict:
         client = self._stage.client(protocol, number)
@@ -93,7 +73,8 @@ class _Reader:
             return self._joined(node, [self.server(self._plan.protocol, number, prefix) for number in node.servers])
         if node.kind == "rename" and not (self._plan.dialect == "mcrouter" and prefix.startswith(node.variant)):
             prefix = node.variant + prefix
-        if node.kind in REPLICATING and node.is_late:  # The other children lack the earlier writes.
+        # A mirror promises nothing, and a replica that was added late lacks the earlier writes.
+        if node.kind == "split" or (node.kind in REPLICATING and node.is_late and self._plan.protocol != "redis"):
             return self.contents(node.children[0], prefix, is_cache)
         first, *others = [self.contents(child, prefix, is_cache or (node.kind, place) == ("levels", 1))
                           for place, child in enumerate(node.children)]
@@ -119,27 +100,10 @@ class _Reader:
         elif node.kind == "levels":
             copies = {key: Item(item.value, first[key].ttl if key in first else -1) for key, item in other.items()}
             self.compare("a cache has old data", node, {key: first[key] for key in other if key in first}, copies)
-        elif node.kind == "split" and self._may_refuse_writes(node.children[1]):
-            pass  # A mirror must not make a write fail, so it misses those that it refuses.
-        elif node.variant == "keys":
-            self._compare_share(node, first, other, {key for key in first if is_listed_for_mirror(key[1]) and key[1] in KEYS})
-        elif node.variant == "percent":
-            def check_share():
-                names = {name for _, name in _Reader(self._stage, self._plan).contents(node.children[1], prefix)}
-                self._compare_share(node, first, other, {key for key in first if key in other or key[1] in names})
-            self.share_checks.append(check_share)
+        elif self._plan.protocol == "redis":  # A write that is not safe to repeat deletes its keys on the further children.
+            self.compare("a replica has old data", node, {key: first[key] for key in other if key in first}, other)
         else:
             self.compare("replicas differ", node, first, other)
-
-    def _may_refuse_writes(self, tree: Node) -> bool:
-        if self._plan.protocol != "redis":
-            return tree.has("bridge")
-        return tree.has("bridge", "rename", "warmup", "levels", "ttl") or any(len(node.servers) > 1 for node in tree.walk())
-
-    def _compare_share(self, node: Node, first: dict, mirror: dict, share: set):
-        entangled = _entangled_keys(self._plan)
-        self.compare("a partial mirror differs", node, {key: first[key] for key in share if key[1] not in entangled},
-                     {key: item for key, item in mirror.items() if key[1] not in entangled})
 
     @staticmethod
     def _joined(node: Node, shards: list) -> dict:

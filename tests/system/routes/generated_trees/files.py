@@ -2,35 +2,45 @@
 
 import json
 
-from generated_trees.trees import Node
+from generated_trees.redis_recipes import KEYS
+from generated_trees.trees import TO_ALL, TTL_LIMIT, Node
 
-# The limit of a `ttl` route and that of the copies in `l1`, in seconds. The recipes' TTLs lie between the two.
-TTL_LIMIT = 2_000_000
-COPY_TTL = 3000
+COPY_TTL = 3000  # The limit of the copies in `l1`, in seconds. The recipes' TTLs lie between it and TTL_LIMIT.
 CHUNK_BYTES = 200
 TIGHT_LIMIT = 20
 SECOND_GROUP = "{b}"  # A `prefixes` route sends these keys to its second child.
 MIGRATION_STARTS = {"before": 8_000_000_000, "after": 1000}
+# The variants of a pool. The second server of `gutter` forms a pool of its own.
+POOL_SETTINGS = {"next": {"on_down": "next"}, "rehash": {"on_down": "rehash"}, "gutter": {"on_down": "pool", "gutter_ttl": "1s"},
+                 "flush": {"on_return": "flush"}, "log": {}}
 
 
-def is_listed_for_mirror(key: str) -> bool:
-    """Whether a `split` route with `keys` mirrors this key."""
-    return key.endswith("1")
+def shown_address(protocol: str, number: int, is_direct: bool) -> str:
+    """Returns what stands for a server's address in a report."""
+    return "%s%d:1" % (protocol, number)
 
 
 class _File:
-    """`address(protocol, number)` returns a server's address. `keys` are all keys of the clients."""
+    """`address(protocol, number, is_direct)` returns a server's address. Unless it is direct, it may be that of a relay."""
 
-    def __init__(self, protocol: str, address, keys, timeout_ms: int):
-        self._protocol, self._address, self._keys, self._timeout_ms, self._pools = protocol, address, keys, timeout_ms, {}
+    def __init__(self, protocol: str, address):
+        self._protocol, self._address, self._pools = protocol, address, {}
 
-    def _mirrored(self, prefix: str) -> list:
-        return [prefix + key for key in self._keys if is_listed_for_mirror(key)]
+    @staticmethod
+    def _mirrored(prefix: str) -> list:
+        return [prefix + key for key in KEYS if key.endswith("1")]
 
 
 class YamlFile(_File):
+    """Every pool gets `settings`. The Redis pools of the servers in `caches` are declared as caches."""
+
+    def __init__(self, protocol: str, address, settings: dict, caches: frozenset, log_folder):
+        super().__init__(protocol, address)
+        self._settings, self._caches, self._log_folder, self._logged = settings, caches, str(log_folder), frozenset()
+
     def text(self, tree: Node, version: int) -> str:
         """Successive versions have other routes without effect at the top, so that a reload builds the tree again."""
+        self._logged = frozenset().union(*(node.all_servers for node in tree.walk() if node.may_divert))
         entry = {"listen": "127.0.0.1:0", "protocol": self._protocol, "default": self._route(tree, "")}
         if tree.kind == "prefixes":
             entry.update(entry["default"]["prefixes"])
@@ -39,19 +49,32 @@ class YamlFile(_File):
         lines = ["kvferry:", "  routes:", "    - " + json.dumps(entry)]
         return "\n".join(lines + ["%s: %s" % (name, json.dumps(pool)) for name, pool in self._pools.items()]) + "\n"
 
-    def _pool(self, servers, protocol: str, suffix: str = "") -> str:
+    def _pool(self, servers, protocol: str, suffix: str = "", **settings) -> str:
         name = "pool%d%s" % (servers[0], suffix)
-        self._pools[name] = {"protocol": protocol, "timeout": self._timeout_ms,
-                             "servers": ["%s:1 s%d" % (self._address(protocol, number), number) for number in servers]}
+        entries = ["%s:1 s%d" % (self._address(protocol, number, suffix == "b"), number) for number in servers]
+        pool = self._pools[name] = {"protocol": protocol, **self._settings, **settings, "servers": entries}
         if len(servers) > 1:
-            self._pools[name].update(hash="murmur", hash_tag="{}", distribution="modula")
+            pool.update(hash="murmur", hash_tag="{}", distribution="modula")
+        if protocol == "redis" and servers[0] in self._caches:
+            pool.update(cache=True)
+        if servers[0] in self._logged and (protocol == "memcache" or servers[0] in self._caches):
+            pool.update(delete_log=self._log_folder, delete_log_size="1mb")
         return name
+
+    def _pool_of(self, node: Node) -> str:
+        servers, settings = node.servers, dict(POOL_SETTINGS.get(node.variant, {}))
+        if node.variant == "gutter":
+            servers, settings["gutter"] = servers[:1], self._pool(servers[1:], self._protocol)
+        if node.variant == "log":
+            settings["delete_log"] = self._log_folder
+        return self._pool(servers, self._protocol, **settings)
 
     def _route(self, node: Node, prefix: str):
         if node.kind == "pool":
-            return self._pool(node.servers, self._protocol)
-        if node.kind == "random":
-            return {"random": {"children": [self._pool(node.servers, self._protocol, suffix) for suffix in "ab"]}}
+            return self._pool_of(node)
+        if node.kind in ("random", "same_data"):
+            ways = {"children": [self._pool(node.servers, self._protocol, suffix) for suffix in "ab"]}
+            return {"random": ways} if node.kind == "random" else {"failover": {**ways, "same_data": True}}
         if node.kind == "bridge" and self._protocol == "redis":
             return {"bridge": {"child": self._pool(node.servers, "memcache")}}
         if node.kind == "bridge":
@@ -61,38 +84,50 @@ class YamlFile(_File):
 
     def _arguments(self, node: Node, children: list, prefix: str) -> dict:
         first, last, variant = children[0], children[-1], node.variant
+        options = {"worst": {"reply": "worst"}, "miss": {"miss": True}}.get(variant, {})
+        scripts = {"scripts": "trusted"} if self._protocol == "redis" and node.trusts_scripts else {}
         match node.kind:
-            case "allsync" | "allfirst" | "allfastest" | "allmajority" | "failover":
-                return {"children": children, **{"": {}, "worst": {"reply": "worst"}, "miss": {"miss": True}}[variant]}
+            case kind if kind in TO_ALL:
+                return {"children": children, "ttl": node.ttl, **options}
+            case "failover":
+                return {"children": children, **options}
             case "hash":
                 return {"children": children, "hash": "murmur", "distribution": "modula"}
             case "zfailover":
-                return {"children": {"zone%d" % place: child for place, child in enumerate(children)}, "local_zone": "zone0"}
+                zones = {"zone%d" % place: child for place, child in enumerate(children)}
+                return {"children": zones, "local_zone": "zone0", **options}
             case "split":
                 shares = {"writes": {"writes_only": True}, "percent": {"percent": 50}, "keys": {"keys": self._mirrored(prefix)},
-                          "async": {"child_b": {"allasync": {"children": [last]}}}}
+                          "async": {"child_b": {"allasync": {"children": [last], "ttl": 0}}}}
                 return {"child_a": first, "child_b": last, **shares.get(variant, {})}
+            case "readwrite" if variant == "one":
+                return {"read": first, "write": first}
             case "readwrite":
-                writer = "allfirst" if variant == "allfirst" else "allsync"
-                return {"read": last if variant == "last" else first, "write": {writer: {"children": children}}}
+                writer = {"allfirst" if variant == "allfirst" else "allsync": {"children": children, "ttl": node.ttl}}
+                return {"read": last if variant == "last" else first, "write": writer}
             case "commands":
                 return {"del" if (variant, self._protocol) == ("delete", "redis") else variant: first, "all": first}
             case "prefixes":
                 return {"map": {prefix + SECOND_GROUP: last}, "default": first}
             case "warmup":
-                return {"warm": first, "cold": last}
+                return {"warm": first, "cold": last, "ttl": node.ttl, **scripts}
             case "levels":
-                return {"l2": first, "l1": last, "ttl": COPY_TTL}
+                return {"l2": first, "l1": last, "ttl": node.ttl or COPY_TTL}
             case "migrate":
                 old, new = (first, last) if variant == "before" else (last, first)
                 return {"from": old, "to": new, "start": MIGRATION_STARTS[variant]}
         return {"child": first, **{
-            "rename": {"from": "", "to": variant}, "ttl": {"ttl": TTL_LIMIT, "mode": "max"}, "chunks": {"size": CHUNK_BYTES},
-            "nearcache": {"ttl": "1h", "memory": "1mb", "mode": variant or "ttl"},
+            "rename": {"from": "", "to": variant, **scripts}, "ttl": {"ttl": TTL_LIMIT, "mode": "max"},
+            "chunks": {"size": CHUNK_BYTES},
+            "nearcache": {"ttl": "%ds" % (node.ttl or 3600), "memory": "1mb", "mode": variant or "ttl"},
             "ratelim": {"limit": TIGHT_LIMIT if variant else 1_000_000, "tickrate": 3_600_000}}.get(node.kind, {})}
 
 
 class McrouterFile(_File):
+    def __init__(self, address, timeout_ms: int):
+        super().__init__("memcache", address)
+        self._timeout_ms = timeout_ms
+
     def text(self, tree: Node, version: int) -> str:
         route = self._route(tree, "")
         if version:
@@ -101,7 +136,7 @@ class McrouterFile(_File):
 
     def _pool(self, servers, suffix: str = "") -> str:
         name = "pool%d%s" % (servers[0], suffix)
-        self._pools[name] = {"servers": [self._address("memcache", number) for number in servers],
+        self._pools[name] = {"servers": [self._address("memcache", number, False) for number in servers],
                              "server_timeout": self._timeout_ms}
         return "PoolRoute|" + name
 

@@ -2,17 +2,16 @@
 
 import collections
 
-from generated_trees.files import TTL_LIMIT
 from generated_trees.network import Failure
 from generated_trees.refusals import EVERYDAY, EVERYDAY_ON_BRIDGES
-from generated_trees.trees import Node
+from generated_trees.trees import TTL_LIMIT, Node
 
 CLOCK_SECONDS = 150  # Two TTLs that differ by less are the same.
 
 
 def is_same_ttl(wanted: float, got: float, tree: Node) -> bool:
-    """Compares two TTLs in seconds, of which -1 is none. A `ttl` route may have limited `got`."""
-    is_limited = tree.has("ttl") and (wanted == -1 or wanted > TTL_LIMIT) and abs(got - TTL_LIMIT) < CLOCK_SECONDS
+    """Compares two TTLs in seconds, of which -1 is none. A route may have limited `got`."""
+    is_limited = tree.limits_ttls and (wanted == -1 or wanted > TTL_LIMIT) and abs(got - TTL_LIMIT) < CLOCK_SECONDS
     return is_limited or (wanted == got if min(wanted, got) < 0 else abs(wanted - got) < CLOCK_SECONDS)
 
 
@@ -26,7 +25,8 @@ class Judge:
         self._counts["refused by " + refuser] += 1
         if refuser == "rate limit" and self._tree.is_throttled:
             return
-        if refuser == "rate limit" or (is_plain and name in (EVERYDAY_ON_BRIDGES if self._tree.has("bridge") else EVERYDAY)):
+        everyday = EVERYDAY_ON_BRIDGES if self._tree.has("bridge") else EVERYDAY
+        if refuser == "rate limit" or (is_plain and name in everyday and not (name == "eval" and self._tree.refuses_scripts)):
             raise Failure("an everyday command is refused", "%s gets %r" % (name, reply))
 
     @staticmethod

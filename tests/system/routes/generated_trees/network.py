@@ -1,18 +1,20 @@
-"""The clients' connections, and a relay that delays what one server gets. Both run in the caller's thread."""
+"""The clients' connections, and a relay that delays what one server gets, or cuts it off. Both run in the caller's thread."""
 
 import select
 import socket
 import time
 
+from support.ports import free_port
+
 LAG_SECONDS = 0.003
 
 
 class Failure(Exception):
-    """A plan has shown a fault. Shrinking keeps its `kind`."""
+    """A plan has shown a fault. Shrinking keeps its `kind`. In a fleet, the requests in `history` lead to it."""
 
-    def __init__(self, kind: str, details: str):
+    def __init__(self, kind: str, details: str, history: list = ()):
         super().__init__(kind, details)
-        self.kind, self.details, self.steps_played = kind, details, None
+        self.kind, self.details, self.history, self.steps_played = kind, details, history, None
 
 
 def connect(port: int) -> socket.socket:
@@ -28,15 +30,24 @@ class Network:
     def __init__(self, patience: float):
         self.patience = patience
         self.alarm = None  # If a client has waited for the seconds in this pair, its function is called once.
-        self._listener, self._server_port, self._is_lagging = None, 0, False
+        self._listener, self._port, self._server_port, self._is_lagging = None, 0, 0, False
         self._peers = {}
         self._held = {}  # For each of kvferry's connections, oldest first, the bytes that the server has not got.
         self._released = set()
 
     def relay_to(self, port: int) -> int:
-        if not self._listener:
-            self._listener, self._server_port = socket.create_server(("127.0.0.1", 0)), port
-        return self._listener.getsockname()[1]
+        if not self._port:
+            self._port, self._server_port = free_port(), port
+            self.mend()
+        return self._port
+
+    def cut(self):
+        """Ends the relay's connections, and refuses new ones."""
+        self.close()
+        self._listener, self._peers, self._held = None, {}, {}
+
+    def mend(self):
+        self._listener = socket.create_server(("127.0.0.1", self._port))
 
     def lag(self):
         self._is_lagging, self._released = True, set()
@@ -59,10 +70,18 @@ class Network:
         while not self.poll(LAG_SECONDS if self._is_lagging or self.alarm else 0.1, connection):
             waited = time.monotonic() - start
             if self.alarm and waited > self.alarm[0]:
-                ring, self.alarm = self.alarm[1], None
-                ring()
+                self.ring()
             if waited > self.patience:
                 raise Failure("a reply is missing", "nothing has come for %.1f s" % waited)
+
+    def ring(self):
+        (_, function), self.alarm = self.alarm, None
+        function()
+
+    def pause(self, seconds: float):
+        end = time.monotonic() + seconds
+        while (left := end - time.monotonic()) > 0:
+            self.poll(left)
 
     def poll(self, seconds: float, connection=None) -> bool:
         """Relays once. Returns whether `connection` has input or, without one, whether any socket had."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from generated_trees.memcache_recipes import MemcacheRequests
 from generated_trees.redis_recipes import GROUPS, SUBSCRIPTIONS, WAITS, RedisRequests, commands_of
-from generated_trees.trees import REPLICATING, Node, draw_tree
+from generated_trees.trees import REPLICATING, ROUTES_MAX, Node, draw_tree
 
 
 @dataclass(frozen=True)
@@ -30,6 +30,7 @@ class Scan:
 @dataclass(frozen=True)
 class Wake:
     """The first client blocks, and the second one ends its wait."""
+    emptying: tuple  # The first client sends this before.
     waiting: tuple
     waking: tuple
 
@@ -63,8 +64,8 @@ def draw(seed: int, known: frozenset) -> Plan:
     """`known` has the names of the commands that the Redis servers know."""
     chance = random.Random(seed)
     dialect = chance.choice(("redis",) * 6 + ("memcache",) * 3 + ("mcrouter",))
-    tree = draw_tree(chance, dialect)
-    servers = [number for node in tree.walk() for number in node.servers]
+    tree = draw_tree(chance, dialect, chance.choice((1, 1, 2, 2, 3, 3, ROUTES_MAX)))
+    servers = sorted(tree.all_servers)
     fault = chance.choice(("freeze", "restart", "fill" if dialect == "redis" else "restart")) if chance.random() < 0.09 else ""
     if fault == "fill" and tree.has("bridge"):
         fault = "freeze"
@@ -151,8 +152,8 @@ class _Steps:
         steps = [self._send(self._pipeline(2, key)), self._send([("WATCH", key), self._requests.read(key)])]
         if chance.random() < 0.35:
             others = self._pipeline(1, key, has_keys=True)
-            # PERSIST renews the limit of a `ttl` route. That ends a watch, while one server may have no TTL to remove.
-            if not (self._plan.tree.has("ttl") and any("PERSIST" in words for each in others for words in commands_of(each))):
+            # PERSIST renews a route's limit on TTLs. That ends a watch, while one server may have no TTL to remove.
+            if not (self._plan.tree.limits_ttls and any("PERSIST" in words for each in others for words in commands_of(each))):
                 steps.append(Send(1 - self._client, others))
         return steps + [self._send([self._requests.transaction(key), self._requests.read(key)])]
 
@@ -162,9 +163,7 @@ class _Steps:
         return [Scan(self._client, self._chance.choice((command, ("SCAN",))))]
 
     def _wake(self) -> list:
-        empty, waiting, waking = self._requests.expand(self._chance.choice(WAITS))
-        # The two clients write the key at the same moment, and no route orders that among replicas.
-        return [Send(0, (empty,)), Wake(waiting, waking), Send(0, (empty,))]
+        return [Wake(*self._requests.expand(self._chance.choice(WAITS)))]
 
     def _listen(self) -> list:
         subscribe, unsubscribe = self._requests.expand(self._chance.choice(SUBSCRIPTIONS))

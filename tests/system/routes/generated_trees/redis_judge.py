@@ -138,7 +138,7 @@ class RedisJudge(Judge):
             return _without_numbers(wanted) == _without_numbers(got)
         if name == "xpending" and wanted and isinstance(wanted[0], list):
             return [entry[:2] + entry[3:] for entry in wanted] == [entry[:2] + entry[3:] for entry in got]
-        return name in OF_ONE_SERVER or (name == "persist" and self._tree.has("ttl")) or wanted == got
+        return name in OF_ONE_SERVER or (name == "persist" and self._tree.limits_ttls) or wanted == got
 
     def _is_equal(self, wanted, got) -> bool:
         """Of an error, only the first word counts."""

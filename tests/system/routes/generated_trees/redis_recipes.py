@@ -221,7 +221,7 @@ class RedisRequests:
             return False
         if name in ("function|load", "function|delete"):  # A server that is added later has no functions.
             return not self._tree.has_late_routes
-        return not (self._tree.has("ttl") and name == "expire" and len(words) > 3)
+        return not (self._tree.limits_ttls and name == "expire" and len(words) > 3)
 
     def for_subscribers(self) -> list:
         return self._from(FOR_SUBSCRIBERS, "")

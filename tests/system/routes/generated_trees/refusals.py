@@ -3,7 +3,7 @@
 import re
 
 REFUSALS = {
-    "route": r"route refuses|cannot scan across pools|cannot replicate it|levels routes (do not serve|cannot flush)"
+    "route": r"route refuses|cannot scan across pools|levels routes (do not serve|cannot flush)"
              r"|ttl route cannot limit|outside the route's prefix|behind a key prefix|cannot append or prepend to a chunked",
     "keys apart": r"CROSSSLOT",
     "pool": r"is refused by the proxy|a command for all servers cannot run inside|SELECT was refused"

@@ -2,7 +2,6 @@
 
 import collections
 import contextlib
-import time
 
 from generated_trees.contents import check_contents
 from generated_trees.files import McrouterFile, YamlFile
@@ -11,7 +10,7 @@ from generated_trees.memcache_judge import MemcacheJudge
 from generated_trees.network import Client, Error, Failure, Network, encode
 from generated_trees.plan import Listen, Plan, Scan, Send, Wake
 from generated_trees.redis_judge import RedisJudge, is_noscript
-from generated_trees.redis_recipes import BODIES, KEYS
+from generated_trees.redis_recipes import BODIES
 from generated_trees.refusals import refuser
 from generated_trees.stage import REFERENCE, Proxy, Stage, settle
 from generated_trees.trees import ANSWERING_EARLY
@@ -22,10 +21,11 @@ FROZEN_SECONDS = 0.05
 SCAN_PAGES_MAX = 500
 
 
-def file_of(plan: Plan, address, tree, version: int = 0, pools_version: int = 0) -> str:
+def file_of(plan: Plan, address, log_folder, tree, version: int = 0, pools_version: int = 0) -> str:
     timeout_ms = (FROZEN_TIMEOUT_MS if plan.fault == "freeze" else TIMEOUT_MS) + pools_version
-    kind = McrouterFile if plan.dialect == "mcrouter" else YamlFile
-    return kind(plan.protocol, address, KEYS, timeout_ms).text(tree, version)
+    if plan.dialect == "mcrouter":
+        return McrouterFile(address, timeout_ms).text(tree, version)
+    return YamlFile(plan.protocol, address, {"timeout": timeout_ms}, plan.tree.cache_servers, log_folder).text(tree, version)
 
 
 def play(stage: Stage, plan: Plan, counts: collections.Counter = None):
@@ -44,9 +44,7 @@ class _Run:
     def __init__(self, stage: Stage, plan: Plan, ends: contextlib.ExitStack):
         self._stage, self._plan, self._ends = stage, plan, ends
         self._network = ends.enter_context(contextlib.closing(Network(stage.patience)))
-        other = "memcache" if plan.protocol == "redis" else "redis"
-        self._protocols = {number: other if node.kind == "bridge" else plan.protocol
-                           for node in plan.tree.walk() for number in node.servers}
+        self._protocols = plan.tree.protocols(plan.protocol)
         self.steps_played = 0
         self._may_be_busy = plan.tree.has(*ANSWERING_EARLY)  # Whether writes may be on their way when all replies have come.
         self._reloads, self._pool_reloads, self._last_client = 0, 0, 0
@@ -56,8 +54,8 @@ class _Run:
         plan, stage = self._plan, self._stage
         for number, protocol in (*self._protocols.items(), (REFERENCE, plan.protocol)):
             stage.empty(protocol, number)
-        self._proxy = Proxy(stage, plan.dialect == "mcrouter", plan.workers, file_of(plan, self._address, plan.tree.at_start()))
-        self._ends.callback(self._proxy.process.kill)
+        self._proxy = self._ends.enter_context(contextlib.closing(Proxy(stage, "proxy")))
+        self._proxy.start(self._file(plan.tree.at_start()), plan.workers, plan.dialect == "mcrouter")
         self._port = self._proxy.wait_for_load(self._network)
         self._judge = (RedisJudge if plan.protocol == "redis" else MemcacheJudge)(plan.tree, counts, self._connect_to_reference)
         self._clients = [self._connect(self._port, self._network) for _ in range(3)]
@@ -73,21 +71,17 @@ class _Run:
         self._proxy.stop(self._network)
 
     def crash(self):
-        """Returns the Failure of a kvferry that has crashed, which explains any other failure."""
-        try:
-            if self._port:
-                time.sleep(0.002)
-                self._proxy.check(None if self._proxy.process.is_alive() else 0)
-        except Failure as failure:
-            return failure
-        return None
+        return self._proxy.crash() if self._port else None
 
     def _server(self, number: int):
         return self._stage.server(self._protocols[number], number)
 
-    def _address(self, protocol: str, number: int) -> str:
+    def _address(self, protocol: str, number: int, is_direct: bool) -> str:
         port = self._stage.server(protocol, number).port
-        return "127.0.0.1:%d" % (self._network.relay_to(port) if number == self._plan.slow_server else port)
+        return "127.0.0.1:%d" % (self._network.relay_to(port) if number == self._plan.slow_server and not is_direct else port)
+
+    def _file(self, tree) -> str:
+        return file_of(self._plan, self._address, self._proxy.log_folder, tree, self._reloads, self._pool_reloads)
 
     def _connect(self, port: int, network: Network = None) -> Client:
         client = self._ends.enter_context(contextlib.closing(Client(port, network)))
@@ -110,19 +104,11 @@ class _Run:
 
     def _check_contents(self):
         try:
-            share_checks = check_contents(self._stage, self._plan, self._reloads > 0)
+            check_contents(self._stage, self._plan, self._reloads > 0)
         except Failure:
             self._network.poll(self._stage.patience / 100)  # A process that looks idle may be waiting for a timer.
             self._settle()
-            share_checks = check_contents(self._stage, self._plan, self._reloads > 0)
-        if share_checks:
-            writes = [("SET", key, "0") if self._plan.protocol == "redis" else "set %s 0 0 1\r\n0" % key for key in KEYS]
-            self._clients[2].send("".join(map(self._judge.encode, writes)))
-            for request in writes:
-                self._receive(2, request)
-            self._settle()
-        for check_share in share_checks:
-            check_share()
+            check_contents(self._stage, self._plan, self._reloads > 0)
 
     def _send(self, step: Send):
         self._turn_to(None if step.beside else step.client)
@@ -175,11 +161,12 @@ class _Run:
         if step.event.startswith("reload"):
             self._reloads += 1
             self._pool_reloads += step.event == "reload pools"
-            self._proxy.reload(file_of(self._plan, self._address, self._plan.tree, self._reloads, self._pool_reloads))
+            self._proxy.reload(self._file(self._plan.tree))
             self._proxy.wait_for_load(self._network)
         elif step.event and step.server in self._protocols:
             if step.event == "restart":
-                self._stage.restart(self._protocols[step.server], step.server)
+                self._stage.kill(self._protocols[step.server], step.server)
+                self._stage.revive(self._protocols[step.server], step.server)
             elif step.event == "fill":
                 self._stage.client("redis", step.server).call("CONFIG", "SET", "maxmemory", "1")
             else:
@@ -220,6 +207,7 @@ class _Run:
         self._judge.judge(step.client, (*step.command, "0", "COUNT", "1000"), reply)
 
     def _wake(self, step: Wake):
+        self._send(Send(0, (step.emptying,)))
         self._turn_to(None)
         self._clients[0].send(encode(step.waiting))
         self._settle()

@@ -1,8 +1,9 @@
 """Reduces a failing plan to a small one that fails in the same way, and prints it."""
 
 import time
-from dataclasses import replace
+from dataclasses import astuple, replace
 
+from generated_trees.files import shown_address
 from generated_trees.judge import show
 from generated_trees.network import Failure
 from generated_trees.plan import Listen, Plan, Scan, Send
@@ -19,8 +20,7 @@ def shrink(stage: Stage, plan: Plan, failure: Failure, seconds: float = SHRINK_S
     """Returns the smallest plan that it finds within the time, and that plan's failure."""
     end, patience, before = time.monotonic() + seconds, stage.patience, None
     stage.patience = min(patience, SHRINK_PATIENCE)
-    if _is_valid(steps := plan.steps[:failure.steps_played]):
-        plan = replace(plan, steps=steps)
+    plan = replace(plan, steps=plan.steps[:failure.steps_played])
     while plan != before:
         before = plan
         for smaller_plans in _with_fewer_steps, _with_smaller_tree, _with_simpler_steps, _with_plainer_options:
@@ -46,13 +46,7 @@ def _shorter(items: tuple):
 
 
 def _with_fewer_steps(plan: Plan):
-    return (replace(plan, steps=steps) for steps in _shorter(plan.steps) if _is_valid(steps))
-
-
-def _is_valid(steps: tuple) -> bool:
-    """A wait needs the steps that empty its key."""
-    return all(isinstance(step, (Send, Scan, Listen)) or (0 < place < len(steps) - 1 and steps[place - 1] == steps[place + 1])
-               for place, step in enumerate(steps))
+    return (replace(plan, steps=steps) for steps in _shorter(plan.steps))
 
 
 def _with_smaller_tree(plan: Plan):
@@ -61,12 +55,14 @@ def _with_smaller_tree(plan: Plan):
 
 def _smaller_trees(node: Node):
     yield from node.children
-    if node.kind in ("bridge", "random") or len(node.servers) > 1:
+    if node.kind in ("bridge", "random", "same_data") or len(node.servers) > 1:
         yield Node("pool", servers=node.servers[:1])
     if len(node.children) > 2 and node.kind != "allmajority":
         yield replace(node, children=node.children[:2])
     if node.is_late:
         yield replace(node, is_late=False)
+    if node.ttl:
+        yield replace(node, ttl=0)
     for place, child in enumerate(node.children):
         for smaller in _smaller_trees(child):
             yield replace(node, children=node.children[:place] + (smaller,) + node.children[place + 1:])
@@ -75,8 +71,8 @@ def _smaller_trees(node: Node):
 def _with_simpler_steps(plan: Plan):
     for place, step in enumerate(plan.steps):
         for simpler in _simpler(step):
-            if simpler != step and _is_valid(steps := plan.steps[:place] + (simpler,) + plan.steps[place + 1:]):
-                yield replace(plan, steps=steps)
+            if simpler != step:
+                yield replace(plan, steps=plan.steps[:place] + (simpler,) + plan.steps[place + 1:])
 
 
 def _simpler(step):
@@ -117,7 +113,7 @@ def report(plan: Plan, failure: Failure) -> str:
     lines.append("workers: %d" % plan.workers + ", RESP3" * (plan.resp == 3 and plan.dialect == "redis"))
     if plan.tree.has_late_routes:
         lines.append("until the first reload: %s" % plan.tree.at_start())
-    lines.append(file_of(plan, lambda protocol, number: "%s%d:1" % (protocol, number), plan.tree).rstrip())
+    lines.append(file_of(plan, shown_address, "deletes", plan.tree).rstrip())
     for step in plan.steps:
         lines += _describe(plan, step)
     return "\n".join(lines) + "\n"
@@ -127,7 +123,7 @@ def _describe(plan: Plan, step) -> list:
     if isinstance(step, Scan):
         return ["client %d follows the cursor of %s" % (step.client, show(step.command))]
     if not isinstance(step, (Send, Listen)):
-        return ["client 0 waits in %s, and client 1 sends %s" % (show(step.waiting), show(step.waking))]
+        return ["client 0 sends %s and waits in %s, and client 1 sends %s" % tuple(map(show, astuple(step)))]
     shown = list(map(show, step.requests))
     if isinstance(step, Listen):
         return ["while another client has sent %s, client %d sends: %s" % (show(step.subscribe), step.client, " | ".join(shown))]

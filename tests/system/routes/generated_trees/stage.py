@@ -3,6 +3,7 @@
 import functools
 import os
 import re
+import shutil
 import signal
 import time
 from pathlib import Path
@@ -10,45 +11,53 @@ from pathlib import Path
 from generated_trees.network import Client, Failure, Network
 from support.kvferry import SANITIZER_REPORTS, program
 from support.memcached import Memcached
-from support.process import START_SECONDS, Process
+from support.process import START_SECONDS, Process, wait_for
 from support.redis import RedisServer
 
 REFERENCE = -1  # The number of the server that gets the requests directly.
 CAS_DISTANCE = 2000
+# Redis writes this file before it replies, so it keeps every acknowledged write when its process is killed.
+APPEND_ONLY = ("--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-min-size", "1mb")
 
 
 class Stage:
-    """Starts servers as the plans need them. `patience` is the number of seconds after which a reply counts as missing."""
+    """Starts servers as the plans need them. `patience` is the number of seconds after which a reply counts as missing.
+
+    A server's kind is its protocol, or "durable" for a Redis server that keeps its data over a restart.
+    """
 
     def __init__(self, folder: Path, io: str, patience: float = 20):
         self.folder, self.io, self.patience = Path(folder), io, patience
         self._servers, self._clients = {}, {}
 
-    def server(self, protocol: str, number: int):
-        if (protocol, number) not in self._servers:
-            # Redis ends a blocking command at its next tick.
-            server = RedisServer(self.folder, "--hz", 100) if protocol == "redis" else Memcached(self.folder)
-            self._servers[protocol, number] = server
-            if protocol == "memcache":  # Equal CAS values on two servers would hide one that reaches the wrong server.
-                client = self.client(protocol, number)
+    def server(self, kind: str, number: int):
+        if (kind, number) not in self._servers:
+            self._servers[kind, number] = Memcached(self.folder) if kind == "memcache" else self._start_redis(kind, number)
+            if kind == "memcache":  # Equal CAS values on two servers would hide one that reaches the wrong server.
+                client = self.client(kind, number)
                 client.send("set cas 0 0 0 noreply\r\n\r\n" * CAS_DISTANCE * (number + 1) + "mn\r\n")
                 client.line()
-        return self._servers[protocol, number]
+        return self._servers[kind, number]
 
-    def client(self, protocol: str, number: int) -> Client:
+    def _start_redis(self, kind: str, number: int) -> RedisServer:
+        (folder := self.folder / ("%s%d" % (kind, number))).mkdir()
+        # Redis ends a blocking command at its next tick.
+        return RedisServer(folder, "--hz", 100, *APPEND_ONLY * (kind == "durable"))
+
+    def client(self, kind: str, number: int) -> Client:
         """Returns a direct connection to the server."""
-        port = self.server(protocol, number).port
-        if (protocol, number) not in self._clients:
-            self._clients[protocol, number] = Client(port)
-        return self._clients[protocol, number]
+        port = self.server(kind, number).port
+        if (kind, number) not in self._clients:
+            self._clients[kind, number] = Client(port)
+        return self._clients[kind, number]
 
     @functools.cached_property
     def known_commands(self) -> frozenset:
         return frozenset(self.client("redis", REFERENCE).call("COMMAND", "LIST"))
 
-    def empty(self, protocol: str, number: int):
-        client = self.client(protocol, number)
-        if protocol == "redis":
+    def empty(self, kind: str, number: int):
+        client = self.client(kind, number)
+        if kind != "memcache":
             client.pipeline([command.split() for command in (
                 "CLIENT KILL TYPE normal", "CLIENT KILL TYPE pubsub", "CONFIG SET maxmemory 0", "FLUSHALL", "SCRIPT FLUSH",
                 "FUNCTION FLUSH")])
@@ -56,10 +65,17 @@ class Stage:
             client.send("flush_all\r\n")
             client.line()
 
-    def restart(self, protocol: str, number: int):
-        self.client(protocol, number).close()
-        del self._clients[protocol, number]
-        self.server(protocol, number).restart()
+    def kill(self, kind: str, number: int):
+        """The caller must start the server again."""
+        self.client(kind, number).close()
+        del self._clients[kind, number]
+        self.server(kind, number).stop()
+
+    def revive(self, kind: str, number: int):
+        """Returns when the server has loaded its data."""
+        self.server(kind, number).start()
+        if kind == "durable":
+            wait_for(lambda: self.client(kind, number).call("PING") == "PONG", START_SECONDS, "Redis has loaded its data")
 
     def close(self):
         for client in self._clients.values():
@@ -69,30 +85,60 @@ class Stage:
 
 
 class Proxy:
-    def __init__(self, stage: Stage, is_mcrouter: bool, workers: int, text: str):
-        self._file, log, self._loads = stage.folder / "routes", stage.folder / "kvferry.log", 1
+    """A kvferry with a folder of its own, which is empty at first."""
+
+    def __init__(self, stage: Stage, name: str):
+        self._io, self._folder, self.process = stage.io, stage.folder / name, None
+        self._file, self.log_folder = self._folder / "routes", self._folder / "deletes"
+        self._log_start = 0  # What the log says about the last file begins here.
+        self.log_folder.mkdir(parents=True)
+
+    def start(self, text: str, workers: int, is_mcrouter: bool = False):
         self._file.write_text(text)
-        log.unlink(missing_ok=True)
+        (log := self._folder / "log").unlink(missing_ok=True)
         if is_mcrouter:
             options = ["mcrouter", "-f", self._file, "-p", 0, "--listen-addresses", "127.0.0.1", "--num-proxies", workers,
                        "--asynclog-disable", "--disable-reload-configs"]
         else:
             options = ["-c", self._file, "--workers", workers]
-        self.process = Process([program(), *options, "--io", stage.io], log)
-
-    def wait_for_load(self, network: Network) -> int:
-        """Returns the clients' port once the last file is in use."""
-        end = time.monotonic() + START_SECONDS
-        while (log := self.process.output()).count("configuration applied") < self._loads:
-            if not self.process.is_alive() or " error " in log or time.monotonic() > end:
-                raise Failure("the file is refused", log[-1000:])
-            network.poll(0.001)
-        return int(re.search(r"listening address=127\.0\.0\.1:(\d+)", log)[1])
+        self.process = Process([program(), *options, "--io", self._io], log)
 
     def reload(self, text: str):
         self._file.write_text(text)
-        self._loads += 1
+        self._log_start = len(self.process.output())
         self.process.child.send_signal(signal.SIGHUP)
+
+    def refusal(self, network: Network) -> str:
+        """Waits for the verdict on the last file. Returns what the log says about its refusal, or "" once it is in use."""
+        end = time.monotonic() + START_SECONDS
+        while time.monotonic() < end:
+            has_ended, log = not self.process.is_alive(), self.process.output()[self._log_start:]
+            if "configuration applied" in log:
+                return ""
+            if has_ended or re.search(r"reload failed.*\n", log):
+                return log or "kvferry has ended"
+            network.poll(0.001)
+        raise Failure("the file is not loaded", self.process.output()[-1000:])
+
+    def wait_for_load(self, network: Network) -> int:
+        """Returns the clients' port once the last file is in use."""
+        if refusal := self.refusal(network):
+            raise Failure("the file is refused", refusal[-1000:])
+        return int(re.search(r"listening address=127\.0\.0\.1:(\d+)", self.process.output())[1])
+
+    def close(self):
+        if self.process:
+            self.process.kill()
+        shutil.rmtree(self._folder)
+
+    def crash(self):
+        """Returns the Failure of a kvferry that has crashed, which explains any other failure."""
+        time.sleep(0.002)
+        try:
+            self.check(None if self.process.is_alive() else 0)
+        except Failure as failure:
+            return failure
+        return None
 
     def stop(self, network: Network):
         self.process.child.terminate()
