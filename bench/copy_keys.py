@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures the time and the memory of `kvferry copy` from a Redis server into a ring of three nodes, beside `ring restore`.
+"""Measures the time and the memory of `kvferry copy` from a Redis server into a ring of three nodes.
 
 KVFERRY_BINARY names the program, which also runs the ring. Each run gets a new ring. The CPU time is that of the command, the
 source, the nodes and their stores together.
@@ -48,15 +48,13 @@ def run_command(argv: list[str]) -> tuple[float, float]:
     return after.children_user + after.children_system - before.children_user - before.children_system, peak_kb / 1024
 
 
-def measure(source: Any, count: int, data: str, restorer: Path | None) -> tuple[float, float, float]:
-    """Returns the seconds, the CPU seconds and the memory of one copy, or of one restore with the program `restorer`."""
+def measure(source: Any, count: int, data: str) -> tuple[float, float, float]:
+    """Returns the seconds, the CPU seconds and the memory of one copy."""
     with tempfile.TemporaryDirectory() as folder, \
             ConvergingRing(Path(folder), "epoll", None, RINGS[data], repair_interval=None) as ring:
         node = ring.wait_serving().nodes[0]
         url = f"redis://{source.address}"
         argv = [str(program()), "copy", url, f"redis://127.0.0.1:{node.client_port}"]
-        if restorer:
-            argv = [str(restorer), "ring", "restore", f"127.0.0.1:{node.console_port}", url]
         processes = [source.process, *(one.server.process for one in ring.nodes),
                      *(one.store.process for one in ring.nodes if hasattr(one.store, "process"))]
         cpu_before, began = sum(process.cpu_seconds() for process in processes), time.monotonic()
@@ -73,17 +71,15 @@ def spread(values: tuple[float, ...]) -> str:
     return f"{statistics.median(values):.1f} ({min(values):.1f}-{max(values):.1f})"
 
 
-def compare(data: str, count: int, options: argparse.Namespace) -> None:
+def report(data: str, count: int, options: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory() as folder:
         source = RedisServer(Path(folder))
         try:
             (fill_all_types if data == "types" else fill_strings)(source, count)
-            runs = [[measure(source, count, data, restorer) for restorer in (None, options.baseline)]
-                    for _ in range(options.repetitions)]
+            runs = [measure(source, count, data) for _ in range(options.repetitions)]
         finally:
             source.stop()
-    for name, samples in zip(("copy", "ring restore"), zip(*runs)):
-        print(f"| {data} | {count:,} | {name} | {' | '.join(map(spread, zip(*samples)))} |", flush=True)
+    print(f"| {data} | {count:,} | {' | '.join(map(spread, zip(*runs)))} |", flush=True)
 
 
 def main() -> None:
@@ -91,15 +87,14 @@ def main() -> None:
     parser.add_argument("--keys", type=int, nargs="+", default=[100_000, 1_000_000])
     parser.add_argument("--data", choices=list(RINGS), nargs="+", default=list(RINGS),
                         help="all types or strings into a ring over Redis, or strings into a durable ring")
-    parser.add_argument("--baseline", type=Path, default=program(), help="the program that runs `ring restore`")
     parser.add_argument("--repetitions", type=int, default=3)
     options = parser.parse_args()
     if options.repetitions < 1 or min(options.keys) < 1:
         parser.error("--repetitions and --keys must be positive")
-    print("| Data | Keys | Command | Seconds | CPU seconds | Memory, MiB |\n|---|--:|---|--:|--:|--:|")
+    print("| Data | Keys | Seconds | CPU seconds | Memory, MiB |\n|---|--:|--:|--:|--:|")
     for data in options.data:
         for count in options.keys:
-            compare(data, count, options)
+            report(data, count, options)
 
 
 if __name__ == "__main__":

@@ -17,7 +17,6 @@ from support.process import wait_for
 from support.redis import RedisServer
 from support.redis_cluster import RedisCluster, slot_of
 from support.ring import Ring
-from support.ring_backup import succeeds
 
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tools"))
@@ -120,13 +119,13 @@ def test_the_newest_types_move_only_to_a_server_that_knows_them(tmp_path, sides)
     assert "'array'" in error or "'vectors'" in error
 
 
-def test_large_elements_and_strings_move_in_pieces_also_for_a_restore(sides):
+def test_large_elements_and_strings_move_in_pieces(sides):
     source, target, ring = sides.server(), sides.server(), sides.ring(racks={"dc/a": 1})
     send(source, ("SET", "string", bytes(range(251)) * 36_000), ("SET", "exact", b"x" * (4 << 20)),
          ("RPUSH", "list", *(b"%07d" % number * 20_000 for number in range(40)), b"y" * 5_000_000), *every_type(1100),
          *(("SET", "medium%d" % number, b"%05d" % number * 12_000) for number in range(200)))
     copy(source, target)
-    assert "warning" not in succeeds("restore", ring.nodes[0], url(source))
+    copy(source, ring)
     expected = contents(source)
     for side in (target, ring):
         assert_same(expected, contents(side))
@@ -329,21 +328,6 @@ def test_a_hash_whose_fields_have_all_expired_is_absent(sides, kind):
         wait_for(lambda at=side, last=key: send(at, ("HGETALL", last)) == [[]], 60, "the fields have expired")
     copy(source, target, "--replace")
     assert send(target, ("EXISTS", "source:1", "source:3000")) == [0]
-    assert "wrote 1 key" in succeeds("restore", sides.ring(racks={"dc/a": 1}).nodes[0], url(source))
-
-
-def test_a_restore_reads_each_value_with_one_command(sides):
-    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
-    send(source, ("RPUSH", "list", *range(2000)))
-    # A reader that goes on by offset would skip an element after each of these pops.
-    relay = sides.relay(source, b"\r\nLRANGE\r\n", lambda: send(source, ("LPOP", "list")), times=100)
-    succeeds("restore", ring.nodes[0], url(relay))
-    assert_same(contents(source), contents(ring))
-    send(source, ("FLUSHALL",), *every_type(1100), ("SET", "long", "v" * 100_000), ("CONFIG", "RESETSTAT"))
-    succeeds("restore", ring.nodes[0], "--replace", url(source))
-    statistics = send(source, ("INFO", "commandstats"))[0]
-    assert b"cmdstat_zrange:calls=1," in statistics
-    assert not [name for name in (b"getrange", b"hscan", b"sscan") if name in statistics]
 
 
 @pytest.mark.parametrize("has_tracking", [True, False])
@@ -371,20 +355,6 @@ def test_a_ring_without_convergence_is_refused_because_it_lists_only_one_nodes_k
     ring = sides.enter_context(Ring(tmp_path, io, {"dc/a": 2}))
     ring.wait_connected()
     assert "without convergence" in copy(ring.nodes[0].client_port, sides.server(), status=1)
-
-
-def test_a_restore_takes_a_huge_hash_of_a_newer_server(sides):
-    source, ring = sides.server(kind="redis8"), sides.ring(racks={"dc/a": 1})
-    send(source, *(("HSET", "hash", number, "v" * 1000) for number in range(3000)))
-    assert "wrote 1 key" in succeeds("restore", ring.nodes[0], url(source))
-    assert_same(contents(source), contents(ring))
-
-
-def test_a_restore_warns_of_a_server_that_is_written_meanwhile(sides):
-    source, ring = sides.server(), sides.ring(racks={"dc/a": 1})
-    send(source, *strings(5))
-    relay = sides.relay(source, b"\r\nTYPE\r\n", lambda: send(source, ("SET", "late", 1)))
-    assert "warning: the server was written" in succeeds("restore", ring.nodes[0], url(relay))
 
 
 @pytest.mark.parametrize("is_pooled", [False, True])

@@ -1,4 +1,4 @@
-"""`kvferry copy` and `ring restore` spare their source, keep other clients' keys, and succeed only if it is safe to switch."""
+"""`kvferry copy` spares its source, keeps other clients' keys, and succeeds only if it is safe to switch."""
 
 import itertools
 import re
@@ -15,7 +15,6 @@ from support.kvferry import pool
 from support.ports import free_port
 from support.process import wait_for
 from support.redis_cluster import RedisCluster
-from support.ring_backup import fails, succeeds
 from support.wire import Wire
 
 MIB = 1 << 20
@@ -71,10 +70,9 @@ def test_a_copy_takes_at_most_8_mib_of_the_source(sides, follow, shape):
 
 
 def test_a_source_with_little_free_memory_keeps_its_keys(sides, follow):
-    source, ring = filled(sides, SHAPES["jobs"]), sides.ring(racks={"dc/a": 1})
+    source = filled(sides, SHAPES["jobs"])
     leave_free(source, 3 * MIB)
     follow(source, sides.server()).finish()
-    assert "reading the key 'jobs' would make it evict keys" in fails("restore", ring.nodes[0], url(source))
     leave_free(source, MIB // 2)
     assert "raise its maxmemory by 8 MiB. Nothing was copied" in copy(source, sides.server(), status=1)
     assert figure(source, "evicted_keys") == 0
@@ -183,7 +181,6 @@ def test_a_replica_without_its_link_is_an_outage(sides, follow):
     send(primary, ("ACL", "SETUSER", "default", "-psync", "-sync"), ("CLIENT", "KILL", "TYPE", "replica"), ("SET", "late", 1))
     copying.wait_output("without a link to its primary").interrupt()
     assert "without a link" in copy(replica, sides.server(), status=1)
-    assert "without a link" in fails("restore", sides.ring(racks={"dc/a": 1}).nodes[0], url(replica))
     send(primary, ("ACL", "SETUSER", "default", "+@all"))
     copying.end(0)
     assert_same(contents(primary), contents(target))
@@ -203,13 +200,11 @@ def test_planned_failovers_of_a_cluster_are_outages_that_end(tmp_path, sides, fo
 
 @pytest.mark.parametrize("kind", ["reference", "cache"])
 def test_a_missing_database_is_an_error_and_those_left_out_are_named(sides, kind):
-    source, ring = sides.start(kind), sides.ring(racks={"dc/a": 1})
+    source = sides.start(kind)
     send(source, ("SET", "zero", 0), ("SELECT", 2), *strings(2))
     assert "it has no database 16" in copy(url(source, database="/16"), url(sides.server(), database="/0"), status=1)
-    assert "it has no database 16" in fails("restore", ring.nodes[0], url(source, database="/16"))
-    first = url(source, database="/0")
-    for output in (copy(first, sides.server()), succeeds("restore", ring.nodes[0], first)):
-        assert "warning: the source's URL leaves out database 2 with 2 keys\n" in output
+    output = copy(url(source, database="/0"), sides.server())
+    assert "warning: the source's URL leaves out database 2 with 2 keys\n" in output
     assert "warning" not in copy(source, sides.server())
 
 
@@ -222,8 +217,7 @@ def test_items_with_memcached_flags_are_refused(sides, kind, store):
         client.ask(b"set plain 0 0 2\r\nhi\r\n", b"STORED\r\n")
         copy(source, sides.server())
         assert client.ask_line(store) in (b"STORED\r\n", b"HD\r\n")
-    for error in (copy(source, target, status=1), fails("restore", sides.ring(racks={"dc/a": 1}).nodes[0], url(source))):
-        assert re.search("the key 'cart.*has a memcached client's flags.*Nothing was", error)
+    assert re.search("the key 'cart.*has a memcached client's flags.*Nothing was", copy(source, target, status=1))
 
 
 @pytest.mark.parametrize("way", ["redis-listener", "pool"])
@@ -316,10 +310,5 @@ def test_one_word_before_the_host_is_the_user_if_a_variable_has_the_password(sid
     with connect(source) as client:
         client.value("CONFIG", "SET", "requirepass", "general")
     copy(url(source, "general"), sides.server())
-    for variable in ("KVFERRY_SOURCE_PASSWORD", "REDISCLI_AUTH"):
-        monkeypatch.setenv(variable, "own")
+    monkeypatch.setenv("KVFERRY_SOURCE_PASSWORD", "own")
     copy(url(source, "reader"), sides.server())
-    monkeypatch.delenv("REDISCLI_AUTH")
-    ring = sides.ring(racks={"dc/a": 1})
-    monkeypatch.setenv("REDISCLI_AUTH", "own")
-    assert "wrote 1 key" in succeeds("restore", ring.nodes[0], url(source, "reader"))

@@ -12,12 +12,13 @@ import pytest
 from support import namespaces, redis_programs
 from support.backlog import figure
 from support.converging_ring import ConvergingRing, name_of, write_every_type
-from support.kvferry import program
+from support.kvferry import program, run
 from support.ports import free_port
 from support.process import Process
 from support.redis import RedisServer
 from support.ring import engine_in_turn
-from support.ring_backup import LIBRARY, Bank, address_of, digests_of, fails, fill_all_types, interrupted_console, succeeds
+from support.ring_backup import (LIBRARY, TRANSFER_SECONDS, Bank, address_of, digests_of, fails, fill_all_types,
+                                 interrupted_console, succeeds)
 from support.wire import storage, value_reply
 
 FIXTURE = Path(__file__).resolve().parents[2] / "data/ring_backup/format1.kvb"
@@ -73,7 +74,9 @@ def peak_kb_of(folder, verb, node, operand) -> int:
 def test_a_backup_under_transfers_restores_every_invariant_into_a_ring_of_another_size(tmp_path, start, source, file, count):
     fill_all_types(source, count)
     old, new = start({"dc/a": 2, "dc/b": 1, "dc/c": 1}), start({"dc/a": 3})
-    peaks = {"import": peak_kb_of(tmp_path, "restore", old.nodes[0], "redis://" + source.address)}
+    copied = run("copy", "redis://" + source.address, "redis://127.0.0.1:%d" % old.nodes[0].client_port, seconds=TRANSFER_SECONDS)
+    assert copied.returncode == 0, copied.stderr
+    peaks = {}
     processes = [node.server.process for node in old.nodes]
     with old.client(old.nodes[2]) as client, Bank(client, count // 100) as bank:
         acknowledged = old.wait(lambda: bank.rounds, "the transfers have begun")
@@ -158,29 +161,32 @@ def test_a_damaged_or_cut_file_changes_nothing_and_format_1_restores(start, sour
 
 
 @pytest.mark.parametrize("kind", ["embedded-redis", "embedded-memcached", "memcached", "durable-redis"])
-def test_what_a_store_of_strings_cannot_hold_is_refused_before_anything_is_written(start, source, kind):
-    ring = start(ONE_NODE, kind)
+def test_what_a_store_of_strings_cannot_hold_is_refused_before_anything_is_written(start, file, kind):
+    source, ring = start(ONE_NODE), start(ONE_NODE, kind)
     misfits = [(("SADD", "odd\x1b", 1), r"'odd\x1b' is not a string"), (("FUNCTION", "LOAD", LIBRARY), "name=shop"),
                (("SET", "big", "v" * (34_000_000 if kind == "durable-redis" else 2_000_000)), "does not take the key 'big'"),
                (("SET", "k" * (251 if "memcached" in kind else 4097), 1), "too long")]
-    misfits += [(("COPY", "fine", "far", "DB", 3), "of database 3")] * ("memcached" in kind)
-    with source.client() as server, ring.strings(ring.nodes[0]) as client:
+    misfits += [(("SELECT", 3), "of database 3")] * ("memcached" in kind)
+    with source.client(source.nodes[0]) as server, ring.strings(ring.nodes[0]) as client:
         for command, words in misfits:
-            assert server.value("FLUSHALL") == server.value("FUNCTION", "FLUSH") == server.value("SET", "fine", 1) == b"OK"
+            assert server.value("FLUSHALL") == server.value("FUNCTION", "FLUSH") == b"OK"
             server.value(*command)
-            error = fails("restore", ring.nodes[0], "redis://" + source.address)
+            assert server.value("SET", "fine", 1) == b"OK"
+            succeeds("backup", source.nodes[0], file)
+            error = fails("restore", ring.nodes[0], file)
             assert words in error and "Nothing was restored" in error and client.get("fine") is None
 
 
-def test_too_much_data_is_refused_and_a_store_that_fills_up_or_evicts_is_reported(tmp_path, start, source):
-    url = "redis://" + source.address
-    with source.client() as server:
+def test_too_much_data_is_refused_and_a_store_that_fills_up_or_evicts_is_reported(tmp_path, start, file):
+    source = start(ONE_NODE)
+    with source.client(source.nodes[0]) as server:
         assert all(server.value("SET", key, value, "EX", 5000) == b"OK" for key, value in LARGE_STRINGS.items())
+    succeeds("backup", source.nodes[0], file)
     for limit, policy, words in [("3mb", "noeviction", "Nothing was restored"), ("4mb", "noeviction", "may hold a part"),
                                  ("4mb", "volatile-lru", "has evicted")]:
         options = ("--maxmemory", limit, "--maxmemory-policy", policy)
         ring = start(ONE_NODE, store=lambda _, given=options: RedisServer(tmp_path, *given))
-        assert words in fails("restore", ring.nodes[0], url)
+        assert words in fails("restore", ring.nodes[0], file)
 
 
 def test_memcacheds_flags_survive_and_no_redis_ring_drops_them(start, file):
@@ -191,25 +197,6 @@ def test_memcacheds_flags_survive_and_no_redis_ring_drops_them(start, file):
         succeeds("restore", new.nodes[0], file)
         reader.ask(b"get pickled\r\n", value_reply("pickled", b"1", 77) + b"END\r\n")
     assert "client flags" in fails("restore", start(ONE_NODE).nodes[0], file)
-
-
-def test_a_server_is_read_with_its_password_and_may_give_one_database(start, source, monkeypatch):
-    ring = start(ONE_NODE)
-    node = ring.nodes[0]
-    with source.client() as server:
-        for words in [("SELECT", 2), ("SET", "a", 2), ("SELECT", 15), ("SET", "a", 15), ("CONFIG", "SET", "requirepass", "p@ss"),
-                      ("ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@read", "+select", "+info", "+function|list")]:
-            assert server.value(*words) == b"OK"
-    assert "needs a password" in fails("restore", node, "redis://" + source.address)
-    error = fails("restore", node, "redis://:hunter2@" + source.address)
-    assert "login was refused" in error and "hunter2" not in error
-    assert "version_db" in fails("restore", node, "redis://:p%40ss@" + source.address)
-    assert "refused" in fails("restore", node, "redis://127.0.0.1:%d" % free_port())
-    assert "Redis's protocol" in fails("restore", node, "redis://" + address_of(node))
-    monkeypatch.setenv("REDISCLI_AUTH", "pw")
-    assert "wrote 1 key\n" in succeeds("restore", node, "redis://reader:@%s/2" % source.address)
-    with ring.client(node) as client:
-        assert (client.value("SELECT", 2), client.value("GET", "a")) == (b"OK", b"2")
 
 
 @pytest.mark.parametrize("kind", redis_programs.CURRENT)
@@ -224,28 +211,28 @@ def test_expiring_hash_fields_survive_and_only_they_tie_a_hash_to_its_server_ver
         succeeds("restore", earlier.nodes[0], file)
         assert writer.value("HPEXPIREAT", "hash", 4 * 10 ** 12, "FIELDS", 1, "a") == [1]
         succeeds("backup", old.nodes[0], file)
-        for operand in (file, "redis://%s/0" % old.nodes[0].store.address):
-            succeeds("restore", new.nodes[0], operand)
-            assert reader.value("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b") == [4 * 10 ** 12, -1]
-            assert reader.value("DEL", "hash") == 1
-            error = fails("restore", earlier.nodes[0], "--replace", operand)
-            assert ("expiring fields" if operand is file else "'hash'") in error and "Nothing was restored" in error
+        succeeds("restore", new.nodes[0], file)
+        assert reader.value("HPEXPIRETIME", "hash", "FIELDS", 2, "a", "b") == [4 * 10 ** 12, -1]
+        error = fails("restore", earlier.nodes[0], "--replace", file)
+        assert "expiring fields" in error and "Nothing was restored" in error
 
 
 @pytest.mark.parametrize("kind", redis_programs.CURRENT)
-def test_the_check_of_a_large_dump_tries_its_format_without_loading_it(start, kind):
+def test_the_check_of_a_large_dump_tries_its_format_without_loading_it(start, file, kind):
     if not redis_programs.program(kind):
         pytest.skip("%s is not on the PATH" % redis_programs.CURRENT[kind].title)
-    ring = start(ONE_NODE, store=lambda folder: RedisServer(folder, kind=kind))
+    # A node that may not rebuild streams saves them as DUMPs.
+    user = ("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-xsetid")
+    ring = start(ONE_NODE, store=lambda folder: RedisServer(folder, *user, kind=kind))
     earlier = start(ONE_NODE, store=lambda folder: RedisServer(folder, kind="reference"))
     node = ring.nodes[0]
     with ring.client(node) as client:
         assert all(client.value("XADD", "events", "*", "text", os.urandom(100_000)) for _ in range(80))
-    server = "redis://%s/0" % node.store.address  # Unlike a backup, a server yields its streams as DUMPs.
+    succeeds("backup", node, file)
     before = figure(node, "total_net_input_bytes")
-    succeeds("restore", node, "--check", server)
+    succeeds("restore", node, "--check", file)
     assert figure(node, "total_net_input_bytes") - before < 2_000_000
-    error = fails("restore", earlier.nodes[0], server)
+    error = fails("restore", earlier.nodes[0], file)
     assert "does not take the key 'events'" in error and "Nothing was restored" in error
 
 
@@ -344,7 +331,7 @@ def test_mistakes_in_the_command_are_explained(file):
     nobody = "127.0.0.1:%d" % free_port()
     for verb, arguments, words in [("backup", [], "one file"), ("backup", [file, "--replace"], "no option"),
                                    ("backup", ["redis://" + nobody], "only to a file"),
-                                   ("restore", ["rediss://" + nobody], "TLS"),
+                                   ("restore", ["redis://" + nobody], "`kvferry copy SOURCE TARGET`"),
                                    ("restore", [file, "--check", "--replace"], "no effect"),
                                    ("backup", [file, "--token-file"], "needs")]:
         assert words in fails(verb, nobody, *arguments, status=2).splitlines()[0]

@@ -41,28 +41,16 @@ std::string read_transfer_operands(std::vector<std::string> operands, TransferRe
   if (operands.size() != 2 || operands[1].empty()) {
     return "give one file, after the node's stats_listen address unless that is 127.0.0.1:22222";
   }
-  if (operands[0].find("://") != std::string::npos && operands[0].find('@') != std::string::npos) {
-    return "the node's address comes before the source";
+  if (std::ranges::any_of(operands, [](const std::string& word) { return word.contains("://"); })) {
+    return request.is_restore
+               ? "a restore reads only a backup's file; `kvferry copy SOURCE TARGET` "
+                 "moves the keys of a running server into a ring"
+               : "a backup can be written only to a file";
   }
   if (const auto error = config::parse_endpoint(operands[0], {}, request.address); error.is_set()) {
     return "ADDRESS " + error.message;
   }
-  if (operands[1].find("://") == std::string::npos) {
-    request.options.path = operands[1];
-    return {};
-  }
-  auto url = parse_redis_url(operands[1]);
-  if (!request.is_restore) {
-    return "a backup can be written only to a file";
-  }
-  if (!url) {
-    return "a source that is no file " + url.error().text();
-  }
-  if (url->uses_tls) {
-    return "a restore does not use TLS; `kvferry copy` does";
-  }
-  take_password_variable(*url, "REDISCLI_AUTH");
-  request.options.server = std::move(url).value();
+  request.options.path = operands[1];
   return {};
 }
 

@@ -162,7 +162,7 @@ base::Result<void> BackupReader::read_preamble() {
     const bool is_rdb = payload_.starts_with("REDIS") || payload_.starts_with("VALKEY");
     return base::Error(
         base::ErrorCode::InvalidInput,
-        is_rdb ? "is an RDB file; load it into a server, and restore from redis://HOST:PORT"
+        is_rdb ? "is an RDB file; load it into a server, and move its keys with `kvferry copy`"
                : "was not written by `kvferry ring backup`");
   }
   if (auto got = read(sizeof(format_)); !got) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <sys/stat.h>
 #include <thread>
 #include <utility>
@@ -12,7 +11,6 @@
 #include "ring/model/batch.h"
 #include "ring/stores/values.h"
 #include "server/cli/backup/backup_file.h"
-#include "server/cli/backup/redis_source.h"
 #include "server/cli/backup/restore_check.h"
 #include "server/cli/backup/staged_file.h"
 #include "server/cli/backup/transfer_text.h"
@@ -33,11 +31,6 @@ base::Result<void> unless_refused(std::string refusal) {
   return base::Error(base::ErrorCode::Refused, std::move(refusal));
 }
 
-std::string spool_folder() {
-  const char* const folder = std::getenv("TMPDIR");
-  return folder == nullptr || *folder == '\0' ? "/var/tmp" : folder;
-}
-
 class RingRestore {
  public:
   RingRestore(RingClient& client, const convergence::RingProfile& ring,
@@ -46,8 +39,7 @@ class RingRestore {
         ring_(ring),
         options_(options),
         line_(line),
-        check_(ring, client.random_id()),
-        spool_(fmt::format("{}/kvferry-restore-{:x}", spool_folder(), client.random_id())) {}
+        check_(ring, client.random_id()) {}
 
   base::Result<void> run(const std::string& ring_id) {
     if (const auto checked = check(); !checked) {
@@ -84,7 +76,7 @@ class RingRestore {
         !fit) {
       return fit;
     }
-    if (auto opened = options_.server ? spool(*options_.server) : open_file(); !opened) {
+    if (auto opened = open_file(); !opened) {
       return opened;
     }
     if (auto checked = pass("check", &RingRestore::check_frame); !checked) {
@@ -132,33 +124,18 @@ class RingRestore {
   }
 
   base::Result<void> open_file() {
-    name_ = options_.path;
     struct stat facts{};
     if (stat(name_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
       return unless_refused(name_ +
                             " is not a regular file, which a restore needs to read it twice");
     }
     // NOLINTNEXTLINE(cppcoreguidelines-owning-memory): FilePtr is the owner
-    opened_.reset(std::fopen(name_.c_str(), "re"));
-    file_ = opened_.get();
-    if (file_ == nullptr || fstat(fileno(file_), &facts) != 0) {
+    file_.reset(std::fopen(name_.c_str(), "re"));
+    if (file_ == nullptr || fstat(fileno(file_.get()), &facts) != 0) {
       return base::Error::from_errno("cannot open " + name_, errno);
     }
     size_bytes_ = static_cast<std::uint64_t>(facts.st_size);
     return {};
-  }
-
-  base::Result<void> spool(const RedisUrl& server) {
-    name_ = "the temporary file in " + spool_folder() + " (TMPDIR)";
-    const auto file = spool_.open();
-    if (!file) {
-      return unless_refused(file.error().text() + "; set TMPDIR to a writable directory");
-    }
-    file_ = *file;
-    BackupWriter writer(file_, name_, {.unix_ms = ring_.unix_ms});
-    auto copied = copy_redis(server, writer, line_);
-    size_bytes_ = writer.mark().bytes;
-    return copied;
   }
 
   /// Reads the whole file, and counts its content.
@@ -167,7 +144,7 @@ class RingRestore {
     open_ = {};
     libraries_ = 0;
     convergence::BackupKey key;
-    for (BackupReader reader(file_, size_bytes_);;) {
+    for (BackupReader reader(file_.get(), size_bytes_);;) {
       const auto frame = reader.next();
       if (!frame) {
         return unless_refused(name_ + " " + frame.error().text());
@@ -307,12 +284,10 @@ class RingRestore {
   ProgressLine& line_;
   RestoreCheck check_;
 
-  StagedFile spool_;
   OpenValues open_;
   std::uint64_t first_id_ = client_.random_id();
-  FilePtr opened_;
-  std::FILE* file_ = nullptr;  // One of the two above.
-  std::string name_;
+  FilePtr file_;
+  const std::string& name_ = options_.path;
   BackupHeader header_;
   std::uint64_t size_bytes_ = 0;
 

@@ -4,18 +4,15 @@
 // Threads: one.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "server/cli/backup/ring_client.h"
-#include "server/cli/redis_url.h"
 #include "server/cli/ring/terminal_text.h"
 
 namespace kvferry::cli {
 
 struct RestoreOptions {
-  std::string path{};  // It is unused if there is a server.
-  std::optional<RedisUrl> server{};
+  std::string path{};
   bool may_replace = false;  // The ring need not be empty.
   bool only_checks = false;
 };

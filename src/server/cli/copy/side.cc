@@ -88,7 +88,7 @@ void Side::connect() {
   }
   // A listener that presents itself as a cluster still serves every key.
   is_cluster_node_ = !is_kvferry_ && resp::info_field(info, "cluster_enabled") == "1";
-  if (is_cluster_node_ && options_.needs_all_keys) {
+  if (is_cluster_node_) {
     Layout layout = read_layout();
     if (is_sound()) {
       known_nodes_ = nodes_ = std::move(layout.nodes);
@@ -101,9 +101,7 @@ void Side::connect() {
   }
   traits_ = probe_traits(*this, info);
   if (is_kvferry_) {
-    if (options_.needs_all_keys) {
-      refuse_partial_listener(*this);
-    }
+    refuse_partial_listener(*this);
     while (is_sound() && connections_.size() < kKvferryConnections) {
       connections_.push_back(open_connection(0));
     }

@@ -31,8 +31,6 @@ enum class SideFailure : std::uint8_t {
 struct SideOptions {
   RedisUrl url{};
   RedisConnectionOptions connection{};
-  /// If false, a node that has only a share of the keys counts as a server of its own.
-  bool needs_all_keys = true;
   bool is_source = false;
 };
 

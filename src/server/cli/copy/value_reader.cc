@@ -10,7 +10,6 @@
 #include "core/protocol/resp/reply_cursor.h"
 #include "ring/stores/resp_text.h"
 #include "server/cli/backup/transfer_text.h"
-#include "server/cli/copy/eviction_guard.h"
 #include "server/cli/copy/large_value_reader.h"
 #include "server/cli/copy/value_reads.h"
 
@@ -27,12 +26,6 @@ constexpr unsigned kReadAttemptsMax = 8;
 
 std::size_t small_count_of(convergence::Encoding encoding) {
   return encoding == convergence::Encoding::String ? kSmallValueBytes : kSmallValueElements;
-}
-
-bool is_whole_value(convergence::Encoding encoding, std::string_view reply) {
-  const bool is_bulk =
-      encoding == convergence::Encoding::String || encoding == convergence::Encoding::Dump;
-  return reply.starts_with(is_bulk ? '$' : '*');
 }
 
 convergence::Expiry expiry_after(std::int64_t ttl_ms) {
@@ -60,7 +53,7 @@ void refuse_client_flags(Side& side, std::span<const std::string> keys) {
       side.fail(SideFailure::Permanent,
                 key_text(0, keys[i]) +
                     " has a memcached client's flags, which this command would lose; move such "
-                    "items with a warmup route and 'move: true'");
+                    "items with a warmup route");
     }
   }
 }
@@ -140,7 +133,7 @@ std::vector<ValueReader::Reading> ValueReader::measure(std::span<const std::stri
     reading.piece = {
         .index = index, .key = keys[index], .encoding = convergence::encoding_of_type(size.type)};
     reading.is_small = size.bytes.value_or(0) < small_max;
-    reading.is_stream = size.type == "stream" && form_ == ValueForm::Pieces;
+    reading.is_stream = size.type == "stream";
     reading.size = std::move(size);
   }
   return readings;
@@ -164,21 +157,8 @@ void ValueReader::read_round(std::span<Reading> readings, const PieceSink& sink,
 }
 
 bool ValueReader::read_large(Reading& reading, const PieceSink& sink) {
-  if (form_ == ValueForm::Pieces) {
-    LargeValueReader reader(side_, reading.piece, reading.size, sink);
-    return reading.is_stream ? reader.read_stream() : reader.read_value();
-  }
-  const std::string_view key = reading.piece.key;
-  require_free_bytes(side_, key, measure_value(side_, key, reading.size.type).bytes);
-  Reading alone{.piece = reading.piece};
-  CommandBatch content;
-  read_contents({&alone, 1}, content);
-  read_field_expiry({&alone, 1});
-  if (alone.state != Reading::State::Whole || !side_.is_sound()) {
-    return false;
-  }
-  sink(alone.piece);
-  return true;
+  LargeValueReader reader(side_, reading.piece, reading.size, sink);
+  return reading.is_stream ? reader.read_stream() : reader.read_value();
 }
 
 /// The expiry time is read behind the content, where it also shows whether the key still existed.
@@ -207,17 +187,13 @@ void ValueReader::read_contents(std::span<Reading> readings, CommandBatch& batch
   }
 }
 
-void ValueReader::append_content_read(std::string& out, const Reading& reading) const {
+void ValueReader::append_content_read(std::string& out, const Reading& reading) {
   const ValuePiece& piece = reading.piece;
   if (reading.is_stream) {
     convergence::append_command(out, {"XINFO", "STREAM", piece.key, "FULL", "COUNT",
                                       convergence::Decimal(kSmallValueElements).text()});
-  } else if (form_ == ValueForm::Pieces) {
-    append_slice_read(out, piece.key, piece.encoding, {}, small_count_of(piece.encoding));
-  } else if (piece.encoding == convergence::Encoding::String) {
-    convergence::append_command(out, {"GET", piece.key});
   } else {
-    convergence::append_value_read(out, piece.key, piece.encoding);
+    append_slice_read(out, piece.key, piece.encoding, {}, small_count_of(piece.encoding));
   }
 }
 
@@ -237,14 +213,12 @@ void ValueReader::take_content(Reading& reading, std::string_view content,
     reading.state = State::Large;
   } else if (is_replaced_key(content) || content == convergence::kNullBulk) {
     reading.state = State::Replaced;
-  } else if (form_ == ValueForm::Whole && is_whole_value(piece.encoding, content)) {
-    take_bytes(reading, resp::bulk_of(content).value_or(content));
   } else if (reading.is_stream && read_stream_info(content, reading.stream)) {
     reading.state = reading.stream.is_whole() ? State::Whole : State::Large;
     piece.stream = &reading.stream;
   } else if (const auto slice =
                  read_slice(content, piece.encoding, {}, small_count_of(piece.encoding));
-             !slice || reading.is_stream || form_ == ValueForm::Whole) {
+             !slice || reading.is_stream) {
     side_.reject_key(piece.key, content);
   } else if (slice->next) {
     reading.state = State::Large;
@@ -281,22 +255,14 @@ void ValueReader::read_field_expiry(std::span<Reading> readings) {
     if (reading.state == Reading::State::Whole && !piece.is_absent() &&
         piece.encoding == Encoding::Hash) {
       std::string command;
-      if (form_ == ValueForm::Whole) {
-        convergence::append_value_read(command, piece.key, Encoding::Dump);
-      } else {
-        append_field_expiry_read(command, piece.key, piece.bytes);
-      }
+      append_field_expiry_read(command, piece.key, piece.bytes);
       batch.add_encoded(piece.key, command);
       asked.push_back(&reading);
     }
   }
   side_.exchange(batch);
   for (std::size_t i = 0; i < asked.size(); ++i) {
-    if (form_ == ValueForm::Whole) {
-      take_hash_dump(*asked[i], batch.answer(i).reply);
-    } else {
-      take_field_expiry(*asked[i], batch.answer(i).reply);
-    }
+    take_field_expiry(*asked[i], batch.answer(i).reply);
   }
 }
 
@@ -311,18 +277,6 @@ void ValueReader::take_field_expiry(Reading& reading, std::string_view reply) {
   } else if (!fields->is_plain) {
     reading.fields = std::move(fields->bytes);
     reading.piece.encoding = convergence::Encoding::ExpiringHash;
-    reading.piece.bytes = reading.fields;
-  }
-}
-
-/// Only DUMP returns the fields together with their expiry times.
-void ValueReader::take_hash_dump(Reading& reading, std::string_view reply) {
-  const std::string_view payload = resp::bulk_of(reply).value_or("");
-  if (!reply.starts_with('$')) {
-    side_.reject_key(reading.piece.key, reply);
-  } else if (convergence::has_field_expiry(payload)) {
-    reading.fields = payload;
-    reading.piece.encoding = convergence::Encoding::Dump;
     reading.piece.bytes = reading.fields;
   }
 }

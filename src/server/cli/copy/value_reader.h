@@ -2,8 +2,9 @@
 // server's version nor on its encodings. It sends no write.
 //
 // A server buffers all replies to a pipeline, so the reader first asks for the sizes of the keys.
-// It then reads as many small values together as reply_goal_bytes() allows. With ValueForm::Pieces
-// a value that is large, or does not end within one read, goes to the LargeValueReader.
+// It then reads as many small values together as reply_goal_bytes() allows. A value that is large,
+// or does not end within one read, goes to the LargeValueReader. A write between two pieces tears
+// that value, which the caller must notice.
 //
 // Errors:  After the side has failed, the sink receives nothing more. A failed read therefore never
 //          looks like an absent key.
@@ -22,17 +23,9 @@
 
 namespace kvferry::cli {
 
-enum class ValueForm : std::uint8_t {
-  /// Memory is bounded, but a write between two pieces tears the value. The caller must notice
-  /// that.
-  Pieces,
-  /// One command reads each value atomically. A stream and a hash with expiring fields are a Dump.
-  Whole,
-};
-
 class ValueReader {
  public:
-  explicit ValueReader(Side& side, ValueForm form = ValueForm::Pieces) : side_(side), form_(form) {}
+  explicit ValueReader(Side& side) : side_(side) {}
 
   /// Passes each key of the selected database to `receiver`, in any order, also if it is absent.
   void read(std::span<const std::string> keys, const PieceSink& receiver);
@@ -64,15 +57,13 @@ class ValueReader {
   /// Returns false if the key was replaced meanwhile, or if the side has failed.
   bool read_large(Reading& reading, const PieceSink& sink);
   void read_contents(std::span<Reading> readings, CommandBatch& batch);
-  void append_content_read(std::string& out, const Reading& reading) const;
+  static void append_content_read(std::string& out, const Reading& reading);
   void take_content(Reading& reading, std::string_view content, std::string_view expiry);
   void take_bytes(Reading& reading, std::string_view bytes) const;
   void read_field_expiry(std::span<Reading> readings);
   void take_field_expiry(Reading& reading, std::string_view reply);
-  void take_hash_dump(Reading& reading, std::string_view reply);
 
   Side& side_;
-  ValueForm form_;
 };
 
 }  // namespace kvferry::cli
