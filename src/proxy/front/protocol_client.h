@@ -72,6 +72,9 @@ class ProtocolClient : public call::ReplySink {
   virtual void check_again() {}
   /// The listener's routes have changed while calls were outstanding.
   virtual void follow_routes() {}
+  /// See Takeover::park_blocked().
+  virtual bool park_blocked() { return true; }
+  virtual void resume_blocked() {}
   /// The listener's role has changed, and the session drains.
   virtual void on_dismissed() {}
   /// The connection is about to close, so nothing may write to it any more.

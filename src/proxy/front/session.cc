@@ -287,6 +287,17 @@ void Session::pause_input() {
   }
 }
 
+bool Session::park_blocked() {
+  return client_ == nullptr || client_->park_blocked();
+}
+
+void Session::resume() {
+  if (client_ != nullptr) {
+    client_->resume_blocked();
+  }
+  unhold(kTakeover);
+}
+
 takeover::ClientState Session::export_state() const {
   takeover::ClientState state{.input = std::string(carry_.view())};
   stream_->copy_held_input(state.input);

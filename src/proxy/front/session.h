@@ -68,6 +68,10 @@ class Session final : public SessionPort,
   Activity activity() const;
   /// Holds the input for kTakeover, after the current request or the open transaction.
   void pause_input();
+  /// See Takeover::park_blocked().
+  bool park_blocked();
+  /// Undoes pause_input() and park_blocked().
+  void resume();
   /// Returns what another process needs to continue the connection. The session must be open.
   takeover::ClientState export_state() const;
   /// Continues a connection of another process. Returns false if its database or user is missing.

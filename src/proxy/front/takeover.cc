@@ -57,9 +57,16 @@ bool Takeover::pause() {
   return is_settled;
 }
 
+bool Takeover::park_blocked() {
+  bool are_parked = true;
+  visit_sessions(sessions_,
+                 [&](Session& session) { are_parked = session.park_blocked() && are_parked; });
+  return are_parked;
+}
+
 void Takeover::resume() {
   exported_.clear();
-  visit_sessions(sessions_, [](Session& session) { session.unhold(Session::kTakeover); });
+  visit_sessions(sessions_, [](Session& session) { session.resume(); });
 }
 
 void Takeover::export_clients(const std::function<void(int fd, ClientState state)>& take) {

@@ -33,6 +33,9 @@ class Takeover {
   /// Makes each session stop after its current request, or after its open transaction. Returns true
   /// once all have settled; until then, call it again in a later event-loop iteration.
   bool pause();
+  /// Takes each blocked command back from its server, so that its keys can move. resume() sends it
+  /// to the listener's target again. Call it after pause(), and in the same way.
+  bool park_blocked();
   void resume();
   /// Passes the socket and state of each client that can move to `take`. The sessions keep their
   /// sockets. The loop must not run again before the upgrade has succeeded or failed.

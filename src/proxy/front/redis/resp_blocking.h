@@ -63,17 +63,27 @@ class RespBlocking {
   /// Ends the wait of a blocked write, and sends it to the connection's present target. A read
   /// stays, because it could miss what arrives in between.
   void move();
+  /// Ends the wait for an element without answering it, until resume() sends the command to the
+  /// connection's target again. Returns true once no server has the command; until then, call it
+  /// again.
+  bool park();
+  void resume();
 
  private:
   void interrupt();
+  bool asks_for_position();
   bool sends_again(const call::ReplyPart& part);
+  void send_again();
 
   RespConnection& connection_;
   call::RedisPinPtr pin_;
   call::Call* call_ = nullptr;
-  std::unique_ptr<request::RouteCommand> write_;  // The blocked command, if it is a write.
+  /// The blocked command. Each request that is in flight for its sake shares it.
+  std::shared_ptr<request::RouteCommand> kept_;
   base::SteadyTime blocked_at_{};
-  bool is_moving_ = false;
+  bool is_moving_ = false;   // The command has been interrupted, to be sent again.
+  bool is_parking_ = false;  // That must wait for resume().
+  bool is_parked_ = false;   // It does wait. There is no pin.
   bool is_dismissed_ = false;
 };
 

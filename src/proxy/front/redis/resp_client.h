@@ -33,6 +33,8 @@ class RespClient final : public RespParts {
   void on_output_grown() override { may_get_more(session_.replies().unread_bytes()); }
   void check_again() override;
   void follow_routes() override { blocking.move(); }
+  bool park_blocked() override { return blocking.park(); }
+  void resume_blocked() override { blocking.resume(); }
   void on_dismissed() override { blocking.dismiss(); }
   void on_closing() override { subscriber.reset(); }
   void on_closed() override;

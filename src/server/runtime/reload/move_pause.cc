@@ -20,7 +20,9 @@ bool may_be_detour(const config::PoolConfig& one, const config::PoolConfig& seve
   const auto is_single = [](const config::PoolConfig& pool) {
     return pool.options.servers.size() == 1 && !pool.has_topology();
   };
-  return is_single(one) && several.has_servers() && !is_single(several) &&
+  // A cache with one server is more likely to replace that, and need not pause for it.
+  return is_single(one) && several.has_servers() &&
+         (!is_single(several) || !several.holds_cache()) &&
          std::ranges::none_of(several.options.servers, [&one](const auto& server) {
            const placement::ServerOptions& only = one.options.servers.front();
            return server.host == only.host && server.port == only.port;
@@ -42,7 +44,8 @@ std::unique_ptr<WorkerPause> pause_for_move(const config::Model& running, const 
     return nullptr;
   }
   auto pause = std::make_unique<WorkerPause>(workers, next.process.takeover_timeout);
-  if (const auto settled = pause->settle(); !settled || !*settled) {
+  const auto settled = pause->settle();
+  if (const auto parked = pause->park_blocked(); !settled || !*settled || !parked || !*parked) {
     log.write(base::LogLevel::Warning, "app",
               "a request or a transaction has not ended within takeover_timeout; a write that is "
               "still in flight may reach the old server of a moved key");

@@ -3,7 +3,7 @@
 //
 // Workers adopt a plan one after another. Without the pause, one could write a key on its old
 // server after another has moved it, and a client's request could overtake its earlier one, which
-// has taken the longer path.
+// has taken the longer path. A blocked command would wait on a server that no longer has its keys.
 //
 // Threads: control, which it blocks for about takeover_timeout at most.
 #pragma once

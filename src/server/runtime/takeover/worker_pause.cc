@@ -159,6 +159,16 @@ base::Result<bool> WorkerPause::settle() {
   return repeat_on_workers(workers_, timeout_, settle_sessions);
 }
 
+base::Result<bool> WorkerPause::park_blocked() {
+  return repeat_on_workers(workers_, timeout_, [](const Worker::Parts& parts) {
+    bool is_done = true;
+    parts.listeners.for_each([&](const ServiceSlot& slot) {
+      is_done = slot.service->takeover().park_blocked() && is_done;
+    });
+    return is_done;
+  });
+}
+
 base::Result<LeavingClients> WorkerPause::suspend(const std::vector<std::string>& listeners,
                                                   Remaining remaining) {
   // Hand over the ranges first, because a suspended leader would stall the clients of other nodes

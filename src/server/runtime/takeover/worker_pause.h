@@ -69,6 +69,9 @@ class WorkerPause {
 
   /// Stops accepting, and lets the sessions settle. Returns false if one has not done so in time.
   base::Result<bool> settle();
+  /// Takes the blocked commands back from their servers until the pause ends. Call it after
+  /// settle(). Returns false if a server has not given one back in time.
+  base::Result<bool> park_blocked();
   /// Suspends the workers, and returns the clients of `listeners` that can move. Call it once.
   base::Result<LeavingClients> suspend(const std::vector<std::string>& listeners,
                                        Remaining remaining);
