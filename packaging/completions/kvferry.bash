@@ -21,7 +21,7 @@ _kvferry() {
       ;;
     memcached:*) options='--listen --port --unix-socket --user --memory-limit --conn-limit --threads --daemon --pidfile --extended' ;;
     pool:) words='resize' options='' ;;
-    pool:*) options='--listen --pool --check --ignore --confirm --state --tls-cert --tls-key' ;;
+    pool:*) options='--listen --pool --check --admin --ignore --confirm --state --tls-cert --tls-key' ;;
     ring:) words='init backup restore status repair scrub leave join force add remove failover' options='--add --remove' ;;
     ring:init)
       options='--out --store --tls --client-tls --passwords --home --ordering-datacenter --from --remove --new-authority'

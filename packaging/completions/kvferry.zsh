@@ -4,7 +4,7 @@ _kvferry_ring() {
   local -a actions=(
     'init:write the files of a new ring'
     'backup:write all data to a file'
-    'restore:write a backup or the data of a Redis server to the ring'
+    'restore:write a backup to the ring'
     'status:show each member and how far it is behind'
     'repair:copy every newer version from the peers'
     'scrub:compare the content of the keys with the other replicas'
@@ -62,6 +62,7 @@ _kvferry_command() {
     mcrouter | memcached) _arguments -- ;;
     pool)
       _arguments '--listen[where the proxies reach the command]:address:' '--pool[resize this pool]:pool:' '--check[only check and count]' \
+        '--admin[serve metrics there]:address:' \
         '*--ignore[excuse these clients of the servers]:address:' '--confirm[say yes to the running resize]' \
         '--state[record the progress there]:file:_files' '--tls-cert[certificate]:file:_files' '--tls-key[its key]:file:_files' \
         '1:action:(resize)' '2:old file:_files' '3:new file:_files'

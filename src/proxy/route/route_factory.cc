@@ -216,7 +216,7 @@ std::unique_ptr<NativeRoute> make_route(const RouteSpec& spec, RouteSetup setup,
                                         const RouteResources& resources) {
   // In a script, a bridge passes on the requests that its child understands.
   const bool is_bypassed = spec.kind == RouteKind::Bridge && setup.children.front().serves_redis();
-  setup.row = is_bypassed || spec.kind == RouteKind::Resize ? &passing_row() : &row_of(spec);
+  setup.row = is_bypassed ? &passing_row() : &row_of(spec);
   return make_kind(spec, setup, resources);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/check.h"
+#include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/protocol/http/query.h"
 #include "core/protocol/redis_commands/command_ids.h"
@@ -21,6 +22,7 @@ namespace {
 constexpr std::string_view kKeysPerScan = "1000";
 constexpr std::string_view kFirstCursor = "0";
 constexpr std::string_view kDumpedKeyPrefix = "key=";
+constexpr std::string_view kDumpedSizePrefix = " size=";
 
 }  // namespace
 
@@ -148,6 +150,10 @@ void KeyLister::take_dumped(std::string_view lines) {
                          ? http::percent_decoded(word.substr(kDumpedKeyPrefix.size()))
                          : std::nullopt;
     if (key) {
+      const std::size_t size_at = line.find(kDumpedSizePrefix);
+      item_bytes_ = size_at == std::string_view::npos
+                        ? 0
+                        : base::leading_number(line.substr(size_at + kDumpedSizePrefix.size()));
       keep(*key);
     } else {
       batch_.error = "its list of keys is malformed";

@@ -27,6 +27,7 @@ inline constexpr std::size_t kListedBytesMax = std::size_t{64} << 20;
 struct ListedServer {
   call::Target* pool = nullptr;  // A pool of servers.
   std::uint32_t index = 0;
+  std::uint32_t slice = 0;  // The lister's user may list a server once for each slice of its keys.
 };
 
 struct KeyBatch {
@@ -60,6 +61,8 @@ class KeyLister final : private call::ReplySink {
   void cancel();
   bool is_idle() const { return call_ == nullptr; }
   KeyBatch& batch() { return batch_; }
+  /// Returns the size of the memcached item for which `is_wanted` is being called.
+  std::uint64_t item_bytes() const { return item_bytes_; }
 
  private:
   call::Flow on_reply(call::Call& call, const call::ReplyPart& part) override;
@@ -72,6 +75,7 @@ class KeyLister final : private call::ReplySink {
   Setup setup_;
   KeyBatch batch_;
   std::size_t batch_bytes_ = 0;
+  std::uint64_t item_bytes_ = 0;
   std::vector<ListedServer> servers_;
   std::size_t server_ = 0;  // An index in `servers_`.
   std::uint32_t first_database_ = 0;

@@ -1,7 +1,6 @@
 #include "proxy/route/tiers/key_mover.h"
 
 #include <algorithm>
-#include <array>
 #include <fmt/format.h>
 #include <set>
 #include <span>
@@ -10,6 +9,7 @@
 #include "core/base/check.h"
 #include "core/base/text.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
 #include "core/request/key_effect.h"
 #include "proxy/pool/memcache/pool.h"
@@ -20,11 +20,16 @@ namespace kvferry::route {
 
 namespace {
 
-/// The ways in which a memcached client may have written a key. Pools place each one differently.
+/// A key whose memory is this many times the limit of a reply is not even tried.
+constexpr std::uint64_t kDumpShrinkageMax = 16;
+
+/// The ways in which a memcached client has probably written a key. Pools place each one
+/// differently.
 enum class KeySpelling : std::uint8_t { Plain, Base64, Either };
 
 KeySpelling spelling_of(std::string_view key) {
-  if (std::ranges::any_of(key, [](char byte) { return byte == ' ' || byte == '\n'; })) {
+  if (std::ranges::any_of(key,
+                          [](char byte) { return byte == ' ' || byte == '\n' || byte == 0; })) {
     return KeySpelling::Base64;
   }
   const auto is_visible = [](unsigned char byte) { return byte > ' ' && byte < '\x7f'; };
@@ -79,6 +84,13 @@ KeyMover::KeyMover(const Setup& setup)
            .on_listed = step_task_}),
       cold_{.pool = setup.cold},
       warm_{.pool = setup.warm} {
+  if (is_redis_) {
+    tags_.emplace(TagMover::Setup{.loop = setup.loop,
+                                  .calls = setup.calls,
+                                  .route = setup.route,
+                                  .old_pool = setup.warm,
+                                  .new_pool = setup.cold});
+  }
   wait();
 }
 
@@ -86,6 +98,9 @@ void KeyMover::stop() {
   state_ = State::Stopped;
   timer_.cancel();
   lister_.cancel();
+  if (tags_) {
+    tags_->stop();
+  }
 }
 
 void KeyMover::wait() {
@@ -113,6 +128,7 @@ void KeyMover::begin_round() {
   cold_.assign(order_.order.identities);
   warm_.assign(order_.order.identities);
   counts_ = {};
+  large_keys_.clear();
   found_ = 0;
   is_cut_ = false;
   error_.clear();
@@ -128,8 +144,9 @@ std::vector<ListedServer> KeyMover::servers_to_list() const {
   std::set<std::string_view> known;
   const auto add = [&](const Side& side) {
     for (std::uint32_t i = 0; i < side.servers.size(); ++i) {
-      if (known.insert(side.servers[i]).second) {
-        servers.push_back({.pool = &side.pool, .index = i});
+      const bool is_new = known.insert(side.servers[i]).second;
+      for (std::uint32_t slice = 0; is_new && slice < slices_; ++slice) {
+        servers.push_back({.pool = &side.pool, .index = i, .slice = slice});
       }
     }
   };
@@ -153,7 +170,7 @@ std::string_view KeyMover::obstacle() const {
 }
 
 void KeyMover::step() {
-  if (state_ != State::Working || !is_idle()) {
+  if (state_ != State::Working || is_busy()) {
     return;
   }
   setup_.control->tell(order_.number, report_);
@@ -171,13 +188,19 @@ void KeyMover::step() {
     fail(fmt::format("cannot list the keys of {}: {}", listed_label(batch.server), batch.error));
   }
   is_cut_ = is_cut_ || batch.is_cut;
+  if (!large_keys_.empty()) {
+    try_to_read(large_keys_.back(), redis::Id::Strlen);
+    large_keys_.pop_back();
+    return;
+  }
   if (batch.keys.empty()) {
     if (!lister_.list_next()) {
       end_round();
     }
     return;
   }
-  for (std::size_t i = 0; i < kMovesInFlightMax && !batch.keys.empty(); ++i) {
+  const std::size_t width = is_counting() ? kMeasuresInFlightMax : kMovesInFlightMax;
+  for (std::size_t i = 0; i < width && !batch.keys.empty(); ++i) {
     examine(batch.keys.back());
     batch.keys.pop_back();
   }
@@ -185,16 +208,15 @@ void KeyMover::step() {
 }
 
 void KeyMover::end_round() {
-  if (is_cut_ && found_ == 0) {
-    fail("a server has too many keys with bytes outside printable ASCII to list them all");
-  }
+  // The keys that only seem to have work fill a list, so the next round takes fewer at a time.
+  slices_ *= is_cut_ && found_ == 0 ? 2 : 1;
   const bool has_failed = !error_.empty();
   pause_ = has_failed ? std::clamp(2 * pause_, kMovePauseMin, kMovePauseMax) : base::Millis(0);
   next_round_at_ = setup_.loop.now() + pause_;
-  report_.is_done = !has_failed && found_ == 0;
+  report_.is_done = !has_failed && !is_cut_ && found_ == 0;
   report_.failed_rounds = has_failed ? report_.failed_rounds + 1 : 0;
   report_.error = error_;
-  if (task() == MoveTask::Count) {
+  if (is_counting()) {
     report_.counts = counts_;
   }
   setup_.control->tell(order_.number, report_);
@@ -209,10 +231,12 @@ void KeyMover::fail(std::string_view reason) {
 
 void KeyMover::fail_key(std::string_view key, std::string_view error) {
   const KeyBatch& batch = lister_.batch();
-  fail(fmt::format("cannot {} a key of {}: {}", task() == MoveTask::Move ? "move" : "remove",
+  const std::string_view change = task() == MoveTask::Move ? "move" : "remove";
+  fail(fmt::format("cannot {} a key of {}: {}", is_counting() ? "read" : change,
                    listed_label(batch.server), error));
-  if (error.ends_with(kTwoValuesError)) {
-    setup_.log.write(base::LogLevel::Warning, "route", "a key has two values",
+  if (error.ends_with(kTwoValuesError) && logged_keys_.size() < kLoggedKeysMax &&
+      logged_keys_.insert(std::hash<std::string_view>()(key) + batch.database).second) {
+    setup_.log.write(base::LogLevel::Warning, "resize", "a key has two values",
                      {{"key", base::ClientData{key}},
                       {"database", std::to_string(batch.database)},
                       {"old_server", listed_label(batch.server)}});
@@ -225,16 +249,23 @@ const std::string& KeyMover::listed_server() {
 }
 
 bool KeyMover::may_have_work(std::string_view key) {
-  if (state_ != State::Working || key.starts_with(kAliasMarkerPrefix)) {
+  if (state_ != State::Working || key.starts_with(kAliasMarkerPrefix) ||
+      std::hash<std::string_view>()(key) % slices_ != lister_.batch().server.slice) {
     return false;
   }
-  if (task() == MoveTask::Count) {
-    count(key);
-    return false;
+  if (is_counting()) {
+    return count(key);
   }
-  const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
+  if (is_redis_) {
+    return has_work(key, false);
+  }
+  const KeySpelling spelling = spelling_of(key);
+  const std::string encoded = key_in_base64(key);
+  // Most printable keys would be leftovers if they were in base64, but few of those could return.
+  const bool is_harmless = spelling == KeySpelling::Plain && task() == MoveTask::RemoveLeftovers &&
+                           cold_.server_of(encoded) != listed_server();
   return (spelling != KeySpelling::Base64 && has_work(key, false)) ||
-         (spelling != KeySpelling::Plain && has_work(key_in_base64(key), true));
+         (!is_harmless && has_work(encoded, true));
 }
 
 /// While keys move, one that is not on its warm server has already been moved. Before that, it is a
@@ -254,7 +285,7 @@ bool KeyMover::has_work(std::string_view name, bool is_base64) {
 }
 
 /// It guesses the spelling of a memcached key, because asking would take a request for each.
-void KeyMover::count(std::string_view key) {
+bool KeyMover::count(std::string_view key) {
   const std::string& here = listed_server();
   const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
   std::string name(key);
@@ -262,46 +293,89 @@ void KeyMover::count(std::string_view key) {
     std::string encoded = key_in_base64(key);
     const bool is_placed = warm_.server_of(encoded) == here;
     if (is_placed && spelling == KeySpelling::Plain) {
-      return;  // It may as well be a leftover.
+      return false;  // It may as well be a leftover.
     }
     if (is_placed || spelling == KeySpelling::Base64) {
       name = std::move(encoded);
     }
   }
   const bool is_at_cold = cold_.server_of(name) == here;
-  if (warm_.server_of(name) == here) {
-    ++counts_.placed;
-    counts_.to_move += is_at_cold ? 0 : 1;
-  } else {
+  if (warm_.server_of(name) != here) {
+    ++counts_.unowned;
     counts_.arrived += is_at_cold ? 1 : 0;
     counts_.on_added += lister_.batch().server.pool == &warm_.pool ? 0 : 1;
+    return false;
   }
+  ++counts_.placed;
+  if (is_at_cold) {
+    return false;
+  }
+  ++counts_.to_move;
+  KeyFlow& flow = flow_of(name);
+  flow.bytes += lister_.item_bytes();
+  flow.largest_bytes = std::max(flow.largest_bytes, lister_.item_bytes());
+  return is_redis_ && task() == MoveTask::Count;
 }
 
+KeyFlow& KeyMover::flow_of(std::string_view name) {
+  return counts_.flows[{listed_server(), cold_.server_of(name)}];
+}
+
+void KeyMover::measure(const std::string& key) {
+  const auto on_reply = [this, key](const call::WholeReply& reply) {
+    const std::int64_t bytes = resp::integer_of(reply.bytes).value_or(0);
+    KeyFlow& flow = flow_of(key);
+    flow.bytes += static_cast<std::uint64_t>(bytes);
+    if (std::cmp_greater(bytes, kDumpShrinkageMax * request::kRedisReplyBytesMax)) {
+      flow.largest_bytes = std::max(flow.largest_bytes, static_cast<std::uint64_t>(bytes));
+    } else if (std::cmp_greater(bytes, request::kRedisReplyBytesMax / 2) ||
+               memcache::is_error(reply.code)) {
+      large_keys_.push_back(key);
+    }
+  };
+  send_to_listed(make_call(key, on_reply, true), redis::Id::MemoryUsage, {"MEMORY", "USAGE", key});
+}
+
+/// Finds the size of the reply that would move `key`, with STRLEN or else with DUMP.
+void KeyMover::try_to_read(const std::string& key, redis::CommandId command) {
+  const bool is_dump = command == redis::Id::Dump;
+  const auto on_reply = [this, key, is_dump](const call::WholeReply& reply) {
+    if (const auto length = resp::integer_of(reply.bytes); length || is_dump) {
+      std::uint64_t& largest = flow_of(key).largest_bytes;
+      largest =
+          std::max(largest, length ? static_cast<std::uint64_t>(*length) : reply.bytes.size());
+    } else {
+      try_to_read(key, redis::Id::Dump);
+    }
+  };
+  send_to_listed(make_call(key, on_reply, !is_dump), command, {is_dump ? "DUMP" : "STRLEN", key});
+}
+
+/// A client can send any key in base64, and no key may be moved or deleted on a guess.
 void KeyMover::examine(const std::string& key) {
-  const KeySpelling spelling = is_redis_ ? KeySpelling::Plain : spelling_of(key);
-  // A client can send any key in base64, and no key may be deleted on a guess.
-  const bool is_plain = spelling == KeySpelling::Plain && (is_redis_ || task() == MoveTask::Move);
-  if (spelling == KeySpelling::Base64) {
-    work_on(key_in_base64(key), true);
-  } else if (!is_plain && !key_in_base64(key).empty()) {
-    ask_for_spelling(key);
-  } else {
+  if (is_counting()) {
+    measure(key);
+  } else if (is_redis_ || key_in_base64(key).empty()) {
     work_on(key, false);
+  } else if (spelling_of(key) == KeySpelling::Base64) {
+    work_on(key_in_base64(key), true);
+  } else {
+    ask_for_spelling(key);
   }
 }
 
-/// memcached returns the key of an item in base64 only if it was stored that way.
+/// memcached names an item in base64 if it was stored that way. The question is plain, because from
+/// 1.6.46 on `mg` answers any in base64 in base64, and `me` ignores a lone flag b.
 void KeyMover::ask_for_spelling(const std::string& key) {
   call::Call& call = make_call(key, [this, key](const call::WholeReply& reply) {
-    const bool is_base64 = reply.bytes.ends_with(" b\r\n");
+    const bool is_base64 = reply.bytes.starts_with("ME " + key_in_base64(key) + " ");
     const std::string name = is_base64 ? key_in_base64(key) : key;
-    if (reply.code == memcache::ReplyCode::MetaHd && obstacle().empty() &&
+    if (reply.code == memcache::ReplyCode::MetaMe && obstacle().empty() &&
         has_work(name, is_base64)) {
       work_on(name, is_base64);
     }
   });
-  send_to_listed(call, memcache::Command::Mg, fmt::format("mg {} b k u\r\n", key_in_base64(key)));
+  send_to_listed(call, memcache::Command::Me, fmt::format("me {}\r\n", key));
 }
 
 void KeyMover::work_on(std::string_view name, bool is_base64) {
@@ -319,15 +393,20 @@ void KeyMover::remove(std::string_view name, bool is_base64) {
   call::Call& call = make_call(name, [this](const call::WholeReply& reply) {
     report_.removed += reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n" ? 1 : 0;
   });
-  if (!is_redis_) {
+  if (is_redis_) {
+    send_to_listed(call, redis::Id::Del, {"DEL", name});
+  } else {
     send_to_listed(call, memcache::Command::Md,
                    fmt::format("md {}{}\r\n", name, is_base64 ? " b" : ""));
-    return;
   }
+}
+
+void KeyMover::send_to_listed(call::Call& call, redis::CommandId command,
+                              std::initializer_list<std::string_view> words) {
   const KeyBatch& batch = lister_.batch();
   std::string request;
-  resp::append_request(std::array<std::string_view, 2>{"DEL", name}, request);
-  call.redis_command = redis::Id::Del;
+  resp::append_request(std::span(words.begin(), words.size()), request);
+  call.redis_command = command;
   static_cast<pool::RedisPool*>(batch.server.pool)
       ->backends()[batch.server.index]
       ->lane(resp::Version::Two, batch.database)
@@ -345,10 +424,7 @@ void KeyMover::send_to_listed(call::Call& call, memcache::Command command, std::
 /// and moves the key.
 void KeyMover::move(std::string_view name, bool is_base64) {
   request::RouteRequest request;
-  if (is_redis_) {
-    request.begin_command().assign(std::array<std::string_view, 2>{"EXISTS", name},
-                                   {.database = lister_.batch().database});
-  } else if (!request.assign(fmt::format("mg {}{}\r\n", name, is_base64 ? " b" : ""), {})) {
+  if (!is_redis_ && !request.assign(fmt::format("mg {}{}\r\n", name, is_base64 ? " b" : ""), {})) {
     fail("a key is not valid in memcached's text protocol");
     return;
   }
@@ -356,8 +432,7 @@ void KeyMover::move(std::string_view name, bool is_base64) {
     report_.moved += reply.code == memcache::ReplyCode::MetaHd || reply.bytes == ":1\r\n" ? 1 : 0;
   });
   if (is_redis_) {
-    call.redis_command = redis::Id::Exists;
-    request.redis()->ask().send(call, setup_.route);
+    setup_.route.move_key(call, name, lister_.batch().database);
   } else {
     call.command = memcache::Command::Mg;
     call.reply_kind = memcache::reply_kind_of(call.command);
@@ -365,23 +440,24 @@ void KeyMover::move(std::string_view name, bool is_base64) {
   }
 }
 
-/// `on_reply` receives only replies that are no errors, and none after stop().
+/// `on_reply` receives no failure, a server's errors only with `takes_errors`, and nothing after
+/// stop().
 template <typename OnReply>
-call::Call& KeyMover::make_call(std::string_view key, OnReply on_reply) {
+call::Call& KeyMover::make_call(std::string_view key, OnReply on_reply, bool takes_errors) {
   ++in_flight_;
-  return call::collect_reply(setup_.calls,
-                             {.started = setup_.loop.now(), .client = setup_.route.mover_client()},
-                             [this, key = std::string(key),
-                              on_reply = std::move(on_reply)](const call::WholeReply& reply) {
-                               if (reply.failure || memcache::is_error(reply.code)) {
-                                 fail_key(key, base::trim(reply.bytes, "-\r\n"));
-                               } else if (state_ == State::Working) {
-                                 on_reply(reply);
-                               }
-                               KVF_CHECK(in_flight_ != 0);
-                               --in_flight_;
-                               setup_.loop.defer(step_task_);
-                             });
+  return call::collect_reply(
+      setup_.calls, {.started = setup_.loop.now(), .client = setup_.route.mover_client()},
+      [this, key = std::string(key), takes_errors,
+       on_reply = std::move(on_reply)](const call::WholeReply& reply) {
+        if (reply.failure || (memcache::is_error(reply.code) && !takes_errors)) {
+          fail_key(key, base::trim(reply.bytes, "-\r\n"));
+        } else if (state_ == State::Working) {
+          on_reply(reply);
+        }
+        KVF_CHECK(in_flight_ != 0);
+        --in_flight_;
+        setup_.loop.defer(step_task_);
+      });
 }
 
 }  // namespace kvferry::route

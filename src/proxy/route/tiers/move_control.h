@@ -14,6 +14,7 @@ namespace kvferry::route {
 enum class MoveTask : std::uint8_t {
   None,
   Count,            // It changes nothing.
+  CountLeftovers,   // The same, without measuring the keys.
   RemoveLeftovers,  // Deletes each key that is not where the warm pool places it.
   Move,
 };
@@ -30,11 +31,19 @@ struct MoveOrder {
   friend bool operator==(const MoveOrder&, const MoveOrder&) = default;
 };
 
+/// The keys that one server will pass to another.
+struct KeyFlow {
+  std::uint64_t bytes = 0;          // Their memory on the first server.
+  std::uint64_t largest_bytes = 0;  // For Redis, the largest reply that a key was tried with.
+};
+
 struct KeyCounts {
   std::uint64_t placed = 0;    // The keys that are where the warm pool places them.
   std::uint64_t to_move = 0;   // Those of them that the cold pool places elsewhere.
-  std::uint64_t arrived = 0;   // The other keys that are where the cold pool places them.
+  std::uint64_t unowned = 0;   // The other keys.
+  std::uint64_t arrived = 0;   // Those of them that are where the cold pool places them.
   std::uint64_t on_added = 0;  // All keys on the servers that only the cold pool has.
+  std::map<std::pair<std::string, std::string>, KeyFlow> flows{};  // By the servers' identities.
 };
 
 struct MoveReport {

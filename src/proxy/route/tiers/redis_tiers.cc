@@ -100,7 +100,6 @@ class RedisTierRun final : public TierRun {
   }
 
   void fetch(std::size_t key) override {
-    fetched_at_ = setup().loop.now();
     send_words(kBack, value_slot(key), {"GET", keys().name(key)});
     send_words(kBack, ttl_slot(key), {"PTTL", keys().name(key)});
   }
@@ -164,7 +163,7 @@ class RedisTierRun final : public TierRun {
       return limit;
     }
     const std::int64_t elapsed =
-        std::chrono::ceil<base::Millis>(setup().loop.now() - fetched_at_).count();
+        std::chrono::ceil<base::Millis>(setup().loop.now() - fetched_at(key)).count();
     if (reported <= elapsed) {
       return std::nullopt;
     }
@@ -172,7 +171,6 @@ class RedisTierRun final : public TierRun {
   }
 
   std::vector<std::string_view> words_;
-  base::SteadyTime fetched_at_{};
 };
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "proxy/route/tiers/resize_route.h"
 
+#include <memory>
+#include <utility>
 #include <vector>
 
 #include "core/call/reply_callbacks.h"
@@ -10,6 +12,7 @@
 #include "proxy/pool/redis/scan_cursor.h"
 #include "proxy/pool/snapshot.h"
 #include "proxy/route/keys/server_aliases.h"
+#include "proxy/route/tiers/tier_route.h"
 
 namespace kvferry::route {
 namespace {
@@ -19,6 +22,85 @@ namespace {
 constexpr std::uint64_t kSecondPassBit = std::uint64_t{1} << (pool::ScanCursor::kShardShift - 1);
 /// Marks the form for a cursor that does use that bit: twice the cursor, plus the pass.
 constexpr std::uint64_t kWideCursorBit = std::uint64_t{1} << 63;
+
+/// The pin of a blocking command, which takes one of the new pool once the command's keys are
+/// there.
+class MovingWait final : public call::RedisPin {
+ public:
+  static call::RedisPinPtr make(const RouteSetup& setup, TierRoute& route) {
+    const auto pin = std::make_shared<MovingWait>(setup, route);
+    pin->self_ = pin;
+    return call::RedisPinPtr(pin.get());
+  }
+  MovingWait(const RouteSetup& setup, TierRoute& route) : setup_(setup), route_(route) {
+    setup_.host.hold();
+  }
+  ~MovingWait() override { setup_.host.let_go(); }
+
+  bool is_lost() const override { return inner_ != nullptr && inner_->is_lost(); }
+
+  void send(call::Call& call, const redis::Request& request) override {
+    const std::shared_ptr<MovingWait> self = self_;
+    call_ = &call;
+    command_.borrow(request::RedisCommandOrBlock(request));
+    command_.keep();
+    awaited_ = command_.key_count() + 1;
+    for (std::size_t key = 0; key < command_.key_count(); ++key) {
+      route_.move_key(
+          call::collect_reply(setup_.calls,
+                              {.started = setup_.loop.now(), .client = route_.mover_client()},
+                              [self](const call::WholeReply& reply) { self->on_moved(reply); }),
+          command_.key(key), request.database);
+    }
+    on_moved({});
+  }
+
+  void execute(call::Call& /*call*/, const redis::Block& /*block*/) override { KVF_CHECK(false); }
+
+  void unblock(call::Call& asker, call::Unblocking how) override {
+    if (inner_ != nullptr) {
+      inner_->unblock(asker, how);
+    } else {
+      call::answer(asker, ":0\r\n", memcache::ReplyCode::Number);
+    }
+  }
+
+  void release() override {
+    const std::shared_ptr<MovingWait> self = std::move(self_);
+    fail("-UNBLOCKED the connection has ended\r\n");
+    inner_.reset();
+  }
+
+ private:
+  void fail(std::string_view line) {
+    if (call::Call* const call = std::exchange(call_, nullptr)) {
+      call::fail(*call, line, call::not_sent(call::FailureKind::Rejected));
+    }
+  }
+
+  void on_moved(const call::WholeReply& reply) {
+    if (reply.failure || memcache::is_error(reply.code)) {
+      fail(reply.bytes.starts_with('-') ? reply.bytes : kNoAnswerLine);
+    }
+    if (--awaited_ != 0 || call_ == nullptr) {
+      return;
+    }
+    call::Call& call = *std::exchange(call_, nullptr);
+    const redis::Request& request = *command_.ask().request;
+    inner_ = route_.pin(call, request, call::PinUse::Waiting);
+    if (inner_ != nullptr) {
+      inner_->send(call, request);
+    }
+  }
+
+  const RouteSetup& setup_;
+  TierRoute& route_;
+  std::shared_ptr<MovingWait> self_;  // The client's share. Each move in flight has another.
+  request::RouteCommand command_;
+  call::Call* call_ = nullptr;  // Set until it is answered or passed on.
+  std::size_t awaited_ = 0;
+  call::RedisPinPtr inner_;
+};
 
 }  // namespace
 
@@ -40,9 +122,17 @@ std::optional<std::uint64_t> ResizeCursor::number() const noexcept {
   return kWideCursorBit | (2 * pool_cursor + (is_second_pass ? 1 : 0));
 }
 
-const RouteChild* ResizeRoute::pick(const redis::Command& command, std::string_view /*key*/,
-                                    const RouteChild& self) const {
-  return command.id == redis::Id::Scan ? &self : &children()[kUsual];
+call::RedisPinPtr ResizeRoute::pin(call::Call& call, const redis::Request& request,
+                                   call::PinUse use) {
+  const RouteChild& usual = children()[kUsual];
+  return use == call::PinUse::Waiting && usual.is_route
+             ? MovingWait::make(setup(), static_cast<TierRoute&>(*usual.target))
+             : NativeRoute::pin(call, request, use);
+}
+
+/// The target of PUBLISH decides where a client subscribes. serve() still publishes at the owner.
+call::Target* ResizeRoute::next_target(const redis::Command& command, std::string_view /*key*/) {
+  return children()[command.id == redis::Id::Publish ? kAllServers : kUsual].target;
 }
 
 void ResizeRoute::serve(call::Call& call, const request::RedisCommandOrBlock& ask) {

@@ -5,6 +5,9 @@
 // deleted, so one that the first pass misses is in the new pool before the second pass begins. The
 // cursors are the same in every step, so an iteration can outlast a step or a restart.
 //
+// Subscribers use a pool with the servers of both lists, so they hear the messages of every step.
+// While keys move, a blocking command moves its keys first, and then waits on their new server.
+//
 // Threads: It is used on one worker.
 #pragma once
 
@@ -33,16 +36,17 @@ class ResizeRoute final : public NativeRoute {
   static constexpr std::size_t kUsual = 0;
   static constexpr std::size_t kOldPool = 1;
   static constexpr std::size_t kNewPool = 2;
+  static constexpr std::size_t kAllServers = 3;
 
   using NativeRoute::NativeRoute;
   using NativeRoute::send;
   void send(call::Call& call, const memcache::Request& request) override {
     pass(call, request, children()[kUsual]);
   }
-  const RouteChild* pick(const redis::Command& command, std::string_view key,
-                         const RouteChild& self) const override;
+  call::RedisPinPtr pin(call::Call& call, const redis::Request& request, call::PinUse use) override;
 
  private:
+  call::Target* next_target(const redis::Command& command, std::string_view key) override;
   void serve(call::Call& call, const request::RedisCommandOrBlock& ask) override;
   /// Returns the client's reply for that of a pool, or an empty text if the latter is malformed.
   std::string translate(std::string_view reply, bool is_second_pass) const;

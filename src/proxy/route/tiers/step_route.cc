@@ -263,7 +263,8 @@ void StepRoute::begin(StepRun& run, call::Call& call, std::size_t request_bytes)
   run.keys_.assign(run.request_);
   run.awaited_ = 1;
   if (setup().order != nullptr) {
-    run.hold_ = setup().order->hold(call.origin.client, Followers::None);
+    run.hold_ = setup().order->hold(call.origin.client,
+                                    run.keys_.has_written() ? Followers::None : Followers::Alike);
     if (const ClientOrder::LagMark* const mark = setup().order->lag_mark()) {
       run.lag_mark_ = *mark;
     }

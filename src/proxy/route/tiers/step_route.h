@@ -2,7 +2,7 @@
 // sub-requests, and the next one starts when all of them are answered. Unlike a RouteRun, a StepRun
 // can have many sub-requests at one child, and can go on after it has answered the client.
 //
-// A run holds its request (ClientOrder) until it finishes.
+// A run holds its request (ClientOrder) until it finishes. Only reads may follow a read.
 //
 // One child is the route's owner. It runs the client's writes, and has its pins and channels.
 //

@@ -1,5 +1,9 @@
 #include "proxy/route/tiers/tier_route.h"
 
+#include <array>
+
+#include "core/base/check.h"
+#include "core/protocol/redis_commands/command_ids.h"
 #include "proxy/route/tiers/tier_depth.h"
 #include "proxy/route/tiers/tier_run.h"
 
@@ -39,6 +43,14 @@ Overlap TierRoute::overlap(const SoughtKey& key) {
   const Overlap overlap = overlap_.of(children()[owner()], children()[1 - owner()], key);
   // A cache must go on serving while a server is down. A move must not risk the only copy of a key.
   return overlap == Overlap::Unknown && !options_.moves ? Overlap::None : overlap;
+}
+
+void TierRoute::move_key(call::Call& call, std::string_view key, std::uint32_t database) {
+  KVF_CHECK(options_.moves && call.origin.client == mover_client_);
+  request::RouteCommand exists;
+  exists.assign(std::array<std::string_view, 2>{"EXISTS", key}, {.database = database});
+  call.redis_command = redis::Id::Exists;
+  exists.ask().send(call, *this);
 }
 
 std::unique_ptr<StepRun> TierRoute::make_run() {

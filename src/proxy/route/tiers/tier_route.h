@@ -35,6 +35,8 @@ class TierRoute final : public StepRoute {
   Overlap overlap(const SoughtKey& key);
   /// Each request of this client moves its key to the front, as if it were a write.
   call::ClientId mover_client() const { return mover_client_; }
+  /// Moves a Redis key. `call` must be of mover_client(), and gets 1 if the key exists.
+  void move_key(call::Call& call, std::string_view key, std::uint32_t database);
   /// Whether the mover keeps both values of a key whose children differ, instead of the front's.
   bool keeps_two_values() const { return keeps_two_values_; }
   void set_keeps_two_values(bool keeps) { keeps_two_values_ = keeps; }
@@ -50,7 +52,7 @@ class TierRoute final : public StepRoute {
   std::uint32_t tier_;
   bool is_redis_;
   bool is_warm_up_;
-  bool keeps_two_values_ = true;
+  bool keeps_two_values_ = false;
   std::uint64_t cached_misses_ = 0;
   ChildOverlap overlap_;
   call::ClientId mover_client_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proxy/route/final_error.h"
+#include "proxy/route/traits/request_traits.h"
 
 namespace kvferry::route {
 
@@ -34,8 +35,23 @@ bool TierRun::step() {
   return next_ != nullptr;
 }
 
+template <typename Visit>
+bool TierRun::visit_keys(Step again, Visit visit) {
+  const std::size_t end = std::min(states_.size(), next_key_ + kKeysPerStepMax);
+  while (next_key_ < end) {
+    visit(next_key_++);
+  }
+  if (end != states_.size()) {
+    next_ = again;
+    return false;
+  }
+  next_key_ = 0;
+  return true;
+}
+
 void TierRun::start() {
   tries_ = 0;
+  tag_wait_.reset();
   states_.clear();
   for (std::size_t key = 0; key < keys().size(); ++key) {
     states_.push_back({.gate = FillGate(keys().hash(key), tiers_.tier())});
@@ -55,6 +71,9 @@ void TierRun::choose_plan() {
   }
   const auto is_apart = [](const KeyState& state) { return state.overlap != Overlap::Whole; };
   if (std::ranges::any_of(states_, is_apart)) {
+    if (options().moves && !has_moved_tags()) {
+      return;
+    }
     plan_ = is_move() ? Plan{} : make_plan();
     // A write that fails still deletes the old value, so a move copies that before any write.
     if (options().moves && plan_.copying == Copying::None) {
@@ -62,6 +81,32 @@ void TierRun::choose_plan() {
     }
   }
   next_ = plan_.copying == Copying::None ? &TierRun::begin_writes : &TierRun::attempt;
+}
+
+bool TierRun::has_moved_tags() {
+  if ((traits_of(asked()) & bit_of(RequestTrait::Script)) == 0) {
+    return true;
+  }
+  if (!tag_wait_) {
+    tag_wait_.emplace(*setup().children[kBack].target, *setup().children[kFront].target,
+                      setup().loop.now());
+  }
+  bool has_all = true;
+  for (std::size_t key = 0; key < states_.size(); ++key) {
+    has_all = (is_shared(key) ||
+               tag_wait_->has_moved(keys().name(key), asked().redis()->ask().database())) &&
+              has_all;
+  }
+  if (has_all) {
+    return true;
+  }
+  if (const std::string error = tag_wait_->error(setup().loop.now()); !error.empty()) {
+    answer_error(error, nullptr, call::not_sent(call::FailureKind::Rejected));
+  } else {
+    sleep(kFillPollInterval);
+    next_ = &TierRun::choose_plan;
+  }
+  return false;
 }
 
 bool TierRun::compare_children() {
@@ -134,32 +179,37 @@ void TierRun::on_fallen_back() {
 }
 
 void TierRun::send_probes() {
-  for (std::size_t key = 0; key < states_.size(); ++key) {
-    reply(status_slot(key)).reset();
-    if (!is_shared(key) && (!plan_.reads_front || states_.size() > 1)) {
-      probe(key);
-    }
+  if (visit_keys(&TierRun::send_probes, [this](std::size_t key) {
+        reply(status_slot(key)).reset();
+        if (!is_shared(key) && (!plan_.reads_front || states_.size() > 1)) {
+          probe(key);
+        }
+      })) {
+    next_ = &TierRun::send_fetches;
   }
-  next_ = &TierRun::send_fetches;
 }
 
 void TierRun::send_fetches() {
-  for (std::size_t key = 0; key < states_.size(); ++key) {
-    states_[key].is_fetched = !is_shared(key) && !reply(status_slot(key)).bytes().starts_with(":1");
-    if (states_[key].is_fetched) {
-      fetch(key);
-    }
+  if (visit_keys(&TierRun::send_fetches, [this](std::size_t key) {
+        KeyState& state = states_[key];
+        state.is_fetched = !is_shared(key) && !reply(status_slot(key)).bytes().starts_with(":1");
+        if (state.is_fetched) {
+          state.fetched_at = setup().loop.now();
+          fetch(key);
+        }
+      })) {
+    next_ = &TierRun::on_fetched;
   }
-  next_ = &TierRun::on_fetched;
 }
 
 void TierRun::on_fetched() {
-  for (std::size_t key = 0; key < states_.size(); ++key) {
-    if (states_[key].is_fetched) {
-      fetch_more(key);
-    }
+  if (visit_keys(&TierRun::on_fetched, [this](std::size_t key) {
+        if (states_[key].is_fetched) {
+          fetch_more(key);
+        }
+      })) {
+    next_ = &TierRun::send_fills;
   }
-  next_ = &TierRun::send_fills;
 }
 
 void TierRun::send_fills() {
@@ -168,13 +218,16 @@ void TierRun::send_fills() {
   if (marks) {
     lag_mark() = fill_mark_;
   }
-  for (std::size_t key = 0; key < states_.size(); ++key) {
+  const bool is_last_part = visit_keys(&TierRun::send_fills, [this](std::size_t key) {
     if (states_[key].is_fetched) {
       fill_if_allowed(key);
     }
-  }
+  });
   if (marks) {
     lag_mark().reset();
+  }
+  if (!is_last_part) {
+    return;
   }
   // A write may have moved the key to the front after the miss there. The front is then read again.
   const bool may_have_moved =
@@ -239,9 +292,13 @@ void TierRun::on_filled() {
   if (is_answered()) {
     return;
   }
+  // A delete needs the copy for its reply. It waits for other writes, but outlasts a failure.
+  const bool awaits_writes = has_conflict_ && keys().has_written() && tries_ + 1 < kCopyTriesMax;
   if (is_move() && is_in_both && tiers_.keeps_two_values()) {
     ask_type();
     next_ = &TierRun::read_both_values;
+  } else if (plan_.copying == Copying::Tried && awaits_writes) {
+    try_again();
   } else if (plan_.copying != Copying::Required || (!failed_key_ && !has_conflict_)) {
     next_ = &TierRun::begin_writes;
   } else if (failed_key_ && plan_.reads_front && (asked().is_redis() || plan_.falls_back) &&
@@ -249,7 +306,8 @@ void TierRun::on_filled() {
     forward(kBack, kMainSlot);
     next_ = &TierRun::on_fallen_back;
   } else if (failed_key_) {
-    answer_error("cannot copy the key from the route's second cache",
+    answer_error(options().moves ? "the resize cannot copy the key to its new server"
+                                 : "cannot copy the key from the route's second cache",
                  &reply(status_slot(*failed_key_)), call::not_sent(call::FailureKind::Rejected));
   } else {
     try_again();
@@ -309,12 +367,17 @@ void TierRun::send_to_owner() {
   skips_standbys_ = keys().has_written() &&
                     std::ranges::count(states_, Overlap::OwnerStandby, &KeyState::overlap) != 0;
   forward(skips_standbys_ ? TierRoute::kUsualOwner : tiers_.owner(), kMainSlot);
+  // This is the only request for keys that have one server, and the owner keeps its order.
+  const auto is_whole = [](const KeyState& state) { return state.overlap == Overlap::Whole; };
+  if (options().moves && std::ranges::all_of(states_, is_whole)) {
+    end_hold();
+  }
   next_ = &TierRun::invalidate;
 }
 
 void TierRun::invalidate() {
   // An ejection or a new address may have given both children one server since the start.
-  if ((keys().has_written() || is_move()) && !compare_children()) {
+  if (next_key_ == 0 && (keys().has_written() || is_move()) && !compare_children()) {
     next_ = &TierRun::invalidate;
     return;
   }
@@ -324,10 +387,10 @@ void TierRun::invalidate() {
   const bool keeps_back = asked().is_redis() && is_front_owner() &&
                           plan_.copying != Copying::Required && !outcome.is_ok() &&
                           !outcome.failure().may_have_run;
-  for (std::size_t key = 0; key < states_.size(); ++key) {
+  const auto erase_other = [&](std::size_t key) {
     reply(status_slot(key)).reset();
     if (!is_written(key) || !options().invalidates || keeps_back) {
-      continue;
+      return;
     }
     if (states_[key].overlap == Overlap::None) {
       erase(is_front_owner() ? kBack : kFront, key);
@@ -337,8 +400,10 @@ void TierRun::invalidate() {
                states_[key].overlap == Overlap::OwnerStandby) {
       erase(TierRoute::kUsualOther, key);
     }
+  };
+  if (visit_keys(&TierRun::invalidate, erase_other)) {
+    next_ = &TierRun::on_done;
   }
-  next_ = &TierRun::on_done;
 }
 
 void TierRun::on_done() {
@@ -351,8 +416,10 @@ void TierRun::on_done() {
     }
   }
   if ((failed != nullptr || !overlap_error().empty()) && reply(kMainSlot).is_ok()) {
-    answer_error("the write has run, but the route's other cache may keep the old value", failed,
-                 call::outcome_unknown(call::FailureKind::Rejected));
+    answer_error(options().moves
+                     ? "the write has run, but the resize cannot delete the key on its old server"
+                     : "the write has run, but the route's other cache may keep the old value",
+                 failed, call::outcome_unknown(call::FailureKind::Rejected));
   } else {
     answer_from(kMainSlot);
   }

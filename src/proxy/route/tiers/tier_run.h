@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "proxy/route/tiers/fill_gate.h"
+#include "proxy/route/tiers/tag_mover.h"
 #include "proxy/route/tiers/tier_route.h"
 
 namespace kvferry::route {
@@ -26,6 +27,10 @@ namespace kvferry::route {
 /// A request fails if concurrent writes have prevented this many attempts to copy its key. The
 /// pause before an attempt grows by a millisecond each time.
 inline constexpr std::uint32_t kCopyTriesMax = 100;
+
+/// One step asks for at most this many keys, so that a wide request does not overflow the queue of
+/// a server.
+inline constexpr std::size_t kKeysPerStepMax = 256;
 
 /// The error of a KeyMover's request for a key that has another value in each child.
 inline constexpr std::string_view kTwoValuesError =
@@ -90,6 +95,7 @@ class TierRun : public StepRun {
 
   const Plan& plan() const { return plan_; }
   const FillOptions& options() const { return tiers_.options(); }
+  base::SteadyTime fetched_at(std::size_t key) const { return states_[key].fetched_at; }
   bool is_warm_up() const { return tiers_.is_warm_up(); }
   bool is_front_owner() const { return tiers_.owner() == kFront; }
 
@@ -99,6 +105,7 @@ class TierRun : public StepRun {
     FillGate gate;
     bool is_fetched = false;
     Overlap overlap = Overlap::None;
+    base::SteadyTime fetched_at{};
   };
 
   bool step() final;
@@ -123,6 +130,11 @@ class TierRun : public StepRun {
   void on_fallen_back();
   void end_lagging_fills();
 
+  /// Visits the next part of the keys. Returns false, and goes on with `again`, if more remain.
+  template <typename Visit>
+  bool visit_keys(Step again, Visit visit);
+  /// Returns false, and answers or sleeps, if a script must wait for the keys of its hash tags.
+  bool has_moved_tags();
   void fill_if_allowed(std::size_t key);
   /// Returns whether `key` had a fill. One that a replica of the front still lacks stays open.
   bool end_fill(std::size_t key);
@@ -141,6 +153,8 @@ class TierRun : public StepRun {
   ClientOrder::LagMark fill_mark_ = std::make_shared<const bool>();
   std::vector<FillGate> lagging_fills_;
   base::SteadyTime lags_since_{};
+  std::size_t next_key_ = 0;  // Of visit_keys().
+  std::optional<TagWait> tag_wait_;
   std::uint32_t tries_ = 0;
   bool skips_standbys_ = false;            // The write has gone to TierRoute::kUsualOwner.
   bool has_conflict_ = false;              // A write has prevented a fill of this attempt.

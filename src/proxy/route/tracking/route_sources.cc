@@ -15,6 +15,8 @@ constexpr std::string_view kVaryingRouteError =
     "ERR kvferry: CLIENT TRACKING does not work through failover, zfailover, allfastest, "
     "allmajority, random, warmup, levels and migrate "
     "routes, because no server reports that another child answers; use a listener without them";
+constexpr std::string_view kMovingKeysError =
+    "ERR kvferry: the resize refuses CLIENT TRACKING while it moves keys; wait until it has ended";
 
 /// Adds the step by which a route of kind Prefixes, where the longest prefix wins, selects `child`.
 void add_prefix_step(const RouteSpec& spec, std::size_t child, call::KeyPath& path) {
@@ -30,8 +32,10 @@ void add_prefix_step(const RouteSpec& spec, std::size_t child, call::KeyPath& pa
 
 }  // namespace
 
-RouteSources::RouteSources(const RouteSpec& spec, const FindPool& find_pool)
-    : has_varying_route_(has_varying_route(spec)) {
+RouteSources::RouteSources(const RouteSpec& spec, const FindPool& find_pool) {
+  if (has_varying_route(spec)) {
+    refusal_ = spec.kind == RouteKind::Resize ? kMovingKeysError : kVaryingRouteError;
+  }
   add(spec, call::KeyPath(), find_pool);
 }
 
@@ -64,8 +68,8 @@ void RouteSources::add_leaf(call::Trackable* pool, const call::KeyPath& path) {
 }
 
 std::string_view RouteSources::list_sources(std::vector<call::ReachedSource>& sources) {
-  if (has_varying_route_) {
-    return kVaryingRouteError;
+  if (!refusal_.empty()) {
+    return refusal_;
   }
   for (const Leaf& leaf : leaves_) {
     const std::size_t first = sources.size();

@@ -39,7 +39,7 @@ class RouteSources final : public call::Trackable {
   void add_leaf(call::Trackable* pool, const call::KeyPath& path);
 
   std::vector<Leaf> leaves_;
-  bool has_varying_route_;
+  std::string_view refusal_;  // Empty unless the tree has a varying route.
 };
 
 }  // namespace kvferry::route

@@ -135,6 +135,15 @@ static_assert(std::ranges::all_of(kRows, [](const RouteRow& row) {
          row.handlings.find_first_not_of("x.1R-") == std::string_view::npos;
 }));
 
+// The routes of `kvferry pool resize` are in no file, and so not in the manual's table. A proxy
+// with `on_return: flush` would otherwise take the command for one server, and empty all.
+constexpr RouteRow kResizeRow{.kind = Resize,
+                              .name = "resize",
+                              .handlings = "...........x..",
+                              .advice = "wait until the pool's resize has ended"};
+constexpr RouteRow kMovingRow{
+    .kind = Resize, .name = "resize", .handlings = ".......xxxxx..", .advice = kResizeRow.advice};
+
 constexpr RouteRow kMissingRow{.name = "unlisted", .handlings = {}};
 
 }  // namespace
@@ -148,6 +157,9 @@ std::span<const TraitColumn> trait_columns() noexcept {
 }
 
 const RouteRow& row_of(const RouteSpec& spec) noexcept {
+  if (spec.kind == Resize || spec.fill.moves) {
+    return spec.fill.moves ? kMovingRow : kResizeRow;
+  }
   const auto* const found = std::ranges::find_if(kRows, [&spec](const RouteRow& row) {
     return row.kind == spec.kind && (row.applies == nullptr || row.applies(spec));
   });
@@ -156,7 +168,7 @@ const RouteRow& row_of(const RouteSpec& spec) noexcept {
 
 bool is_route_refusal(std::string_view reply) noexcept {
   return reply.starts_with("-ERR kvferry: the ") &&
-         reply.find(" route refuses '") != std::string_view::npos;
+         reply.find(" refuses '") != std::string_view::npos;
 }
 
 const RouteRow& passing_row() noexcept {
@@ -164,8 +176,8 @@ const RouteRow& passing_row() noexcept {
 }
 
 std::string refusal_text(const RouteRow& row, std::string_view command, std::string_view reason) {
-  return fmt::format("ERR kvferry: the {} route refuses '{}', because {}", row.name, command,
-                     reason);
+  return fmt::format("ERR kvferry: the {}{} refuses '{}', because {}", row.name,
+                     row.kind == Resize ? "" : " route", command, reason);
 }
 
 std::string refusal_text(const RouteRow& row, std::string_view command, RequestTraits refused) {

@@ -24,25 +24,34 @@ void EvictionGuard::check(Side& source, const SurveyedServers& servers) {
     if (!facts.free_bytes || !source.is_sound()) {
       continue;
     }
-    const bool is_full = facts.evictions != 0 && *facts.free_bytes < kReplyMemoryBytes;
-    const auto [entry, is_new] = first_evictions_.try_emplace(
-        facts.run, is_full ? std::nullopt : std::optional(facts.evictions));
-    const std::optional<std::uint64_t> first = entry->second;
-    if (first && facts.evictions > *first) {
+    const bool is_new = !first_evictions_.contains(facts.run);
+    const std::optional<std::uint64_t> evicted = count_evicted(facts);
+    if (evicted > 0U) {
       has_seen_evictions_ = true;
       source.fail(SideFailure::Permanent,
                   fmt::format("it has evicted {} since the command began, perhaps to make room for "
                               "its replies; raise its maxmemory. A target may have the only copy "
                               "of those keys, which --replace would delete",
-                              contents_text(facts.evictions - *first, 0)));
-    } else if (first && is_new && *facts.free_bytes < kFreeBytesMin) {
+                              contents_text(evicted.value_or(0), 0)));
+    } else if (evicted && is_new && *facts.free_bytes < kFreeBytesMin) {
       source.fail(SideFailure::Permanent,
                   "it is so full that reading would make it evict keys; raise its maxmemory by 8 "
                   "MiB");
     }
-    least = std::min(least, std::max(*facts.free_bytes, first ? 0 : kReplyMemoryBytes));
+    least = std::min(least, std::max(*facts.free_bytes, evicted ? 0 : kReplyMemoryBytes));
   }
   source.set_free_bytes(least);
+}
+
+std::optional<std::uint64_t> EvictionGuard::count_evicted(const ServerFacts& facts) {
+  const bool is_full =
+      facts.evictions != 0 && facts.free_bytes.value_or(UINT64_MAX) < kReplyMemoryBytes;
+  const std::optional<std::uint64_t> first =
+      first_evictions_
+          .try_emplace(facts.run, is_full ? std::nullopt : std::optional(facts.evictions))
+          .first->second;
+  return first.transform(
+      [&](std::uint64_t count) { return facts.evictions - std::min(count, facts.evictions); });
 }
 
 std::string EvictionGuard::warning() const {

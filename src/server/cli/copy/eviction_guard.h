@@ -1,4 +1,5 @@
-// EvictionGuard: keeps the reads of a copy or a restore from making its source evict keys.
+// EvictionGuard: keeps the reads of a copy from making its source evict keys, and tells a resize
+// that a server has evicted some.
 //
 // Redis counts the replies that it buffers against `maxmemory`. The guard therefore tells the side
 // how much memory is free, which bounds each request, and fails the side if a server evicts keys
@@ -24,6 +25,8 @@ class EvictionGuard {
   /// first seen. A server that was already evicting is exempt. Call it before the first read, and
   /// after each survey.
   void check(Side& source, const SurveyedServers& servers);
+  /// Returns how many keys the server has evicted since it was first seen, unless it is exempt.
+  std::optional<std::uint64_t> count_evicted(const ServerFacts& facts);
 
   bool has_seen_evictions() const noexcept { return has_seen_evictions_; }
   /// Returns a warning if a server is exempt, and otherwise an empty text.

@@ -110,10 +110,10 @@ ServerFacts read_server_facts(std::string_view info) {
                                field("rdb_saves"), facts.evictions);
   }
   const std::uint64_t limit = base::leading_number(field("maxmemory"));
-  if (limit != 0 && !facts.run.empty() && !facts.is_replica &&
-      field("maxmemory_policy") != "noeviction") {
+  if (limit != 0 && !facts.run.empty() && !facts.is_replica) {
     const std::uint64_t allowed = limit + base::leading_number(field("mem_not_counted_for_evict"));
-    facts.free_bytes = allowed - std::min(allowed, base::leading_number(field("used_memory")));
+    facts.room_bytes = allowed - std::min(allowed, base::leading_number(field("used_memory")));
+    facts.free_bytes = field("maxmemory_policy") == "noeviction" ? std::nullopt : facts.room_bytes;
   }
   return facts;
 }

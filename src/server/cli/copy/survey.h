@@ -25,7 +25,8 @@ struct ServerFacts {
   std::string writes{};   // It changes with each write, but also with each snapshot.
   KeyCounts keys{};
   std::uint64_t evictions = 0;
-  /// The memory below `maxmemory`, if the server is a Redis server that evicts keys at that limit.
+  std::optional<std::uint64_t> room_bytes{};  // The memory below a primary's `maxmemory`.
+  /// The same, if the server evicts keys at that limit.
   std::optional<std::uint64_t> free_bytes{};
   std::uint64_t blocked_clients = 0;
   bool is_replica = false;

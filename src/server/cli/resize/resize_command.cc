@@ -7,6 +7,7 @@
 #include <memory>
 #include <string_view>
 #include <thread>
+#include <tuple>
 #include <unistd.h>
 #include <utility>
 
@@ -33,8 +34,9 @@ constexpr std::string_view kResizeUsage =
     "\n"
     "  --listen ADDRESS   where the proxies reach this command\n"
     "  --pool NAME        the pool, if the files change several\n"
-    "  --check            check the files and the servers, print the share of the\n"
-    "                     keys that would move, and stop\n"
+    "  --check            look for obstacles, print the share of the keys that would\n"
+    "                     move, and stop\n"
+    "  --admin ADDRESS    serve metrics there, as a proxy does\n"
     "  --ignore ADDRESS   excuse the servers' clients at this IP address or in this\n"
     "                     network, such as an exporter; may be repeated\n"
     "  --ignore short-lived\n"
@@ -57,6 +59,7 @@ constexpr base::Millis kConfirmPollInterval{50};
 struct ResizeArguments {
   ResizeFiles files;
   std::string listen;
+  std::string admin;
   std::string state;
   std::vector<std::string> ignored;
   net::TlsOptions tls;
@@ -189,9 +192,14 @@ int run_resize(const Subcommand& command, ResizeArguments& arguments) {
     return command.refuse("name the address for the proxies with --listen");
   }
   config::Endpoint endpoint;
-  if (const auto error = config::parse_endpoint(arguments.listen, {}, endpoint);
-      !arguments.listen.empty() && error.is_set()) {
-    return command.refuse(fmt::format("--listen{} {}", error.names_key ? "" : ":", error.message));
+  config::Endpoint admin;
+  for (const auto& [flag, text, parsed] : {std::tuple("--listen", &arguments.listen, &endpoint),
+                                           std::tuple("--admin", &arguments.admin, &admin)}) {
+    if (const auto error = config::parse_endpoint(*text, {}, *parsed);
+        !text->empty() && error.is_set()) {
+      return command.refuse(
+          fmt::format("{}{} {}", flag, error.names_key ? "" : ":", error.message));
+    }
   }
   auto plan = ResizePlan::load(arguments.files);
   if (!plan) {
@@ -202,6 +210,9 @@ int run_resize(const Subcommand& command, ResizeArguments& arguments) {
   }
   if (arguments.confirms) {
     return confirm_resize(arguments.state);
+  }
+  if (listens && !arguments.admin.empty()) {
+    plan->serve_metrics_at(admin);
   }
   if (!arguments.listen.empty()) {
     // A check only tries the options on a copy, so that its server does not listen.
@@ -221,6 +232,7 @@ int run_pool(const std::vector<std::string>& words) {
                            .usage = std::string(kResizeUsage),
                            .options = {{"--listen", &arguments.listen},
                                        {"--pool", &arguments.files.pool},
+                                       {"--admin", &arguments.admin},
                                        {"--check", &arguments.only_checks},
                                        {"--ignore", &arguments.ignored},
                                        {"--confirm", &arguments.confirms},

@@ -11,6 +11,8 @@
 #include "core/base/printable.h"
 #include "core/base/text.h"
 #include "proxy/backend/server_credentials.h"
+#include "server/cli/backup/transfer_text.h"
+#include "server/cli/resize/obstacles.h"
 
 namespace kvferry::cli {
 namespace {
@@ -21,6 +23,18 @@ using route::MoveTask;
 constexpr std::uint32_t kFailedCountsMax = 6;
 /// More keys at their new place than this many times those still to move are no mere leftovers.
 constexpr std::uint64_t kArrivedRatioMax = 2;
+/// This many status lines are remembered, so that none of them is repeated.
+constexpr std::size_t kToldLinesMax = 1000;
+
+std::string unowned_keys_text(std::uint64_t count) {
+  return fmt::format(
+      "the servers have {} that they do not own, which the resize would delete. An earlier list of "
+      "servers may have left them. But if scripts have formed their names, they are in use, and "
+      "the "
+      "resize would also part other such keys from their scripts; give those keys a hash tag "
+      "first\n",
+      contents_text(count, 0));
+}
 
 void say(const std::string& text) {
   print_lines(text, stdout);
@@ -44,11 +58,14 @@ ResizeJob::ResizeJob(Setup setup)
     : setup_(std::move(setup)), record_(setup_.record), surveyor_(setup_.ignored) {}
 
 config::Model ResizeJob::model() const {
-  return setup_.plan.model_of(step(), mover_);
+  // The address is taken before the operator is asked about anything that follows.
+  const bool takes_address = step() == ResizeStep::Checking && concerns_.has_value();
+  return setup_.plan.model_of(takes_address ? ResizeStep::Waiting : step(), mover_);
 }
 
 void ResizeJob::on_tick(runtime::Server& server) {
   now_ = std::chrono::steady_clock::now();
+  has_asked_ = false;
   if (std::exchange(server_, &server) == nullptr && step() != ResizeStep::Checking) {
     say(fmt::format("continuing from {}", setup_.state.path()));
     announce_step();
@@ -70,8 +87,10 @@ void ResizeJob::on_tick(runtime::Server& server) {
   }
   if (is_over_ || !survey_) {
     order(MoveTask::None);
-  } else if (!is_counted_) {
+  } else if (!counts_) {
     follow_count(*survey_);
+  } else if (concerns_ != "") {
+    follow_obstacles(*counts_, *survey_);
   } else {
     follow_work(*survey_);
   }
@@ -139,6 +158,9 @@ void ResizeJob::announce_step() {
         "In every proxy, keep the pool's other settings, and replace {} by:",
         setup_.plan.has_fixed_servers() ? "its servers" : "its servers, groups or Sentinels"));
     say(fmt::format("  servers: [\"{}:1\"]", entrance.to_string()));
+    if (setup_.plan.flushes_returning_servers()) {
+      say("The resize refuses flushes, so also set:\n  on_return: serve");
+    }
   } else if (step() == ResizeStep::Moving) {
     say(fmt::format("moving keys, and serving them from both placements at {}",
                     entrance.to_string()));
@@ -174,7 +196,7 @@ base::Result<std::vector<ProbedServer>> ResizeJob::present_servers() const {
     const pool::PoolSnapshot& pool = *server_->pools().keeper_of(std::string(name))->snapshot();
     if (pool.shard_count() == 0) {
       return base::Error(base::ErrorCode::NotFound,
-                         fmt::format("the servers of the {} pool are not known", name));
+                         fmt::format("the servers of pool '{}' are not known", name));
     }
     for (std::size_t i = 0; i < pool.shard_count(); ++i) {
       const placement::ServerOptions& server = pool.options.servers[i];
@@ -186,6 +208,7 @@ base::Result<std::vector<ProbedServer>> ResizeJob::present_servers() const {
       servers.push_back({.label = server.label,
                          .address = pool.addresses[i],
                          .is_redis = pool.options.protocol == backend::Protocol::Redis,
+                         .is_old = name == kOldPoolName,
                          .login = backend::greeting_of(pool.options, server),
                          .socket = {.timeout = kProbeTimeout,
                                     .tls = tls,
@@ -233,7 +256,9 @@ void ResizeJob::on_other_clients(const ServerSurvey& survey) {
 }
 
 route::MoveReport ResizeJob::order(MoveTask task) {
-  task_ = task;
+  if (std::exchange(task_, task) == MoveTask::None && task != MoveTask::None) {
+    told_.clear();
+  }
   mover_->give({.task = task,
                 .identities = survey_ ? survey_->identities : route::ServerIdentities(),
                 .first_database = setup_.plan.first_database(),
@@ -262,7 +287,8 @@ void ResizeJob::follow_count(const ServerSurvey& survey) {
       !is_confirmed(doubt + "\nIf they are leftovers that may be deleted")) {
     return;
   }
-  is_counted_ = true;
+  counts_ = counts;
+  may_delete_ = may_delete_ || !doubt.empty();
   const double share = static_cast<double>(counts.to_move) /
                        static_cast<double>(std::max<std::uint64_t>(counts.placed, 1));
   say(step() >= ResizeStep::Moving ? fmt::format("{} keys have yet to move", counts.to_move)
@@ -273,10 +299,72 @@ void ResizeJob::follow_count(const ServerSurvey& survey) {
       say(fmt::format("server {} does not list its clients, so the move will need --confirm",
                       server));
     }
-    end(doubt);
-  } else if (is_first_step) {
-    enter(ResizeStep::Waiting);
+    const std::string obstacles = refusals(counts, survey) + concerns(counts, survey);
+    end(doubt.empty() ? obstacles : doubt);
   }
+}
+
+/// A later step has clients, which a refusal must not leave without their pool.
+void ResizeJob::follow_obstacles(const route::KeyCounts& counts, const ServerSurvey& survey) {
+  order(MoveTask::None);
+  const bool is_first_step = step() == ResizeStep::Checking;
+  if (!concerns_) {
+    if (const std::string refused = refusals(counts, survey); !refused.empty()) {
+      is_first_step ? end(refused) : show_status("paused: " + refused);
+      return;
+    }
+    concerns_ = concerns(counts, survey);
+    may_evict_ = !find_lack_of_room(counts, survey).empty();
+    may_delete_ = may_delete_ || counts.unowned != 0;
+    if (const auto applied = is_first_step && !concerns_->empty()
+                                 ? server_->reload_now(std::nullopt)
+                                 : base::Result<void>();
+        !applied) {
+      end(applied.error().text());
+      return;
+    }
+  }
+  if (concerns_->empty() || is_confirmed(*concerns_ + "To accept that")) {
+    concerns_ = "";
+    if (is_first_step) {
+      enter(ResizeStep::Waiting);
+    }
+  }
+}
+
+std::string ResizeJob::refusals(const route::KeyCounts& counts, const ServerSurvey& survey) const {
+  // A large key can be deleted at any time, so in later steps the mover reports it.
+  return (setup_.plan.holds_cache() ? "" : find_lack_of_room(counts, survey)) +
+         (step() == ResizeStep::Checking ? find_oversized_keys(counts, survey) : "") +
+         (step() < ResizeStep::Moving
+              ? find_unreadable_dumps(counts, survey, MoveDirection::Forward)
+              : "");
+}
+
+std::string ResizeJob::concerns(const route::KeyCounts& counts, const ServerSurvey& survey) const {
+  const bool has_unowned = step() < ResizeStep::Moving && !may_delete_ && counts.unowned != 0;
+  return (setup_.plan.holds_cache() ? find_lack_of_room(counts, survey) : "") +
+         (step() == ResizeStep::Checking
+              ? find_unreadable_dumps(counts, survey, MoveDirection::Back)
+              : "") +
+         (has_unowned ? unowned_keys_text(counts.unowned) : "");
+}
+
+bool ResizeJob::awaits_eviction_answer(const ServerSurvey& survey) {
+  for (const auto& [identity, server] : survey.servers) {
+    const std::uint64_t evicted = evictions_.count_evicted(server.facts).value_or(0);
+    if (evicted != 0 && eviction_.empty() && !may_evict_) {
+      eviction_ = fmt::format(
+          "the move has failed, because server {} has evicted {}. The pool is still served. Raise "
+          "that server's memory limit, or go back\nTo accept the loss and go on",
+          server.label, contents_text(evicted, 0));
+    }
+  }
+  if (!eviction_.empty() && is_confirmed(eviction_)) {
+    eviction_.clear();
+    evictions_ = {};
+  }
+  return !eviction_.empty();
 }
 
 /// The resize would delete these keys as leftovers, so it must be plausible that they are.
@@ -309,15 +397,19 @@ void ResizeJob::follow_work(const ServerSurvey& survey) {
     order(MoveTask::None);
     return;
   }
-  if (!quiet_since_ || now_ - *quiet_since_ < setup_.times.quiet) {
+  if ((is_moving && awaits_eviction_answer(survey)) || !quiet_since_ ||
+      now_ - *quiet_since_ < setup_.times.quiet) {
     order(MoveTask::None);
     return;
   }
-  if (!is_moving && task_ != MoveTask::RemoveLeftovers) {
-    say("the servers have no other clients; removing leftovers");
+  const MoveTask cleaning = may_delete_ ? MoveTask::RemoveLeftovers : MoveTask::CountLeftovers;
+  const route::MoveReport report = order(is_moving ? MoveTask::Move : cleaning);
+  if (!is_moving && told_.insert("leftovers").second) {
+    say("the servers have no other clients; looking for leftovers");
   }
-  const route::MoveReport report = order(is_moving ? MoveTask::Move : MoveTask::RemoveLeftovers);
-  if (done_at_ && cleared_at_ > *done_at_) {
+  if (task_ == MoveTask::CountLeftovers && report.is_done && report.counts.unowned != 0) {
+    may_delete_ = is_confirmed(unowned_keys_text(report.counts.unowned) + "To accept that");
+  } else if (done_at_ && cleared_at_ > *done_at_) {
     on_work_done(report);
   } else if (is_moving && report.failed_rounds == 0) {
     show_status(fmt::format("moved {} of about {} keys", report.moved, report.counts.to_move));
@@ -347,6 +439,9 @@ void ResizeJob::follow_own_clients() {
 }
 
 bool ResizeJob::is_confirmed(const std::string& question) {
+  if (std::exchange(has_asked_, true)) {
+    return false;
+  }
   const bool has_answer = unlink(confirmation_path(setup_.state.path()).c_str()) == 0;
   if (question != question_) {
     question_ = question;  // An answer that came before it does not count.
@@ -363,8 +458,12 @@ bool ResizeJob::is_confirmed(const std::string& question) {
 void ResizeJob::show_status(const std::string& text) {
   // Only the numbers and addresses after the first word change often.
   const auto first_word = [](std::string_view line) { return line.substr(0, line.find(' ')); };
-  if (text != status_ && (first_word(text) != first_word(status_) ||
-                          now_ - status_at_ >= setup_.times.progress_interval)) {
+  if (!told_.contains(text) && (first_word(text) != first_word(status_) ||
+                                now_ - status_at_ >= setup_.times.progress_interval)) {
+    if (told_.size() >= kToldLinesMax) {
+      told_.clear();
+    }
+    told_.insert(text);
     status_ = text;
     status_at_ = now_;
     say(text);

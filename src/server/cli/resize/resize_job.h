@@ -1,11 +1,11 @@
 // ResizeJob leads a resize through its steps, and tells the operator about them.
 //
-//   Checking --the keys are counted--> Waiting --no other client, no leftover--> Moving --> Moved
+//   Checking --there is no obstacle--> Waiting --no other client, no leftover--> Moving --> Moved
 //
 // A restart begins at the step that the state file names. The mover deletes and moves keys only
 // while the servers have had no other client for the quiet time. A client that appears during
 // Moving may have read or written a key on the wrong server, so that step then needs a confirmation
-// to end.
+// to end. So does an eviction, which also stops the mover.
 //
 // Lifetime: The plan and the state must outlive it.
 // Threads:  control. Each survey runs on a thread of its own.
@@ -15,12 +15,14 @@
 #include <future>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "core/base/clock.h"
 #include "proxy/route/tiers/move_control.h"
+#include "server/cli/copy/eviction_guard.h"
 #include "server/cli/resize/resize_plan.h"
 #include "server/cli/resize/resize_state.h"
 #include "server/cli/resize/server_survey.h"
@@ -76,13 +78,20 @@ class ResizeJob {
   route::MoveReport order(route::MoveTask task);
   void follow_count(const ServerSurvey& survey);
   std::string doubt_about(const route::KeyCounts& counts) const;
+  void follow_obstacles(const route::KeyCounts& counts, const ServerSurvey& survey);
+  /// These return a line for each obstacle that the operator must remove, or may accept.
+  std::string refusals(const route::KeyCounts& counts, const ServerSurvey& survey) const;
+  std::string concerns(const route::KeyCounts& counts, const ServerSurvey& survey) const;
+  bool awaits_eviction_answer(const ServerSurvey& survey);
   void follow_work(const ServerSurvey& survey);
   void on_work_done(const route::MoveReport& report);
   void follow_own_clients();
 
-  /// Prints `question` unless it is the open one, and returns true once it has been confirmed.
+  /// Prints `question` unless it is the open one, and returns true once it has been confirmed. Only
+  /// the first question of a tick is asked.
   bool is_confirmed(const std::string& question);
-  /// Prints a line about the present state if it has changed, but not too often.
+  /// Prints a line about the present state, but not too often, and not again before the mover has
+  /// gone on.
   void show_status(const std::string& text);
 
   Setup setup_;
@@ -101,11 +110,18 @@ class ResizeJob {
   std::optional<base::SteadyTime> quiet_since_;
   std::optional<bool> had_others_at_start_;
 
-  bool is_counted_ = false;
+  std::optional<route::KeyCounts> counts_;  // Set once the keys are counted, and look as expected.
+  std::optional<std::string> concerns_;     // Set once nothing is refused, and empty once accepted.
+  bool may_delete_ = setup_.plan.holds_cache();  // The keys on a server that does not own them.
+  bool may_evict_ = false;
+  EvictionGuard evictions_;
+  std::string eviction_;  // The open question about one.
   bool is_blindness_accepted_ = false;
   route::MoveTask task_ = route::MoveTask::None;
   std::optional<base::SteadyTime> done_at_;  // When the mover's present order was first seen done.
   std::string question_;
+  bool has_asked_ = false;  // In this tick.
+  std::set<std::string> told_;
   std::string status_;
   base::SteadyTime status_at_{};
   base::SteadyTime served_at_{};  // When the listener last had a client.

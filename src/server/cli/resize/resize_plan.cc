@@ -5,6 +5,7 @@
 #include <climits>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <thread>
 #include <unistd.h>
 #include <utility>
 #include <vector>
@@ -19,6 +20,19 @@ namespace kvferry::cli {
 namespace {
 
 using config::PoolConfig;
+
+constexpr std::string_view kOldMoverPoolName = "resize-mover-old";
+constexpr std::string_view kNewMoverPoolName = "resize-mover-new";
+constexpr std::string_view kChannelPoolName = "resize-channels";
+
+/// The pool's timeouts are meant for its clients, and a large key needs seconds to move.
+constexpr base::Millis kMoveTimeoutMin{60'000};
+/// The files' limits are those of one proxy. The command's apply to the requests of all of them.
+constexpr std::uint32_t kFleetRequestsMin = 1U << 20U;
+constexpr std::uint64_t kFleetQueueBytesMin = std::uint64_t{1} << 30;
+/// The command may use this part of the host's memory, or the files' `memory_limit` if that is
+/// more.
+constexpr std::uint64_t kHostMemoryDivisor = 4;
 
 base::Error resize_refusal(std::string text) {
   return {base::ErrorCode::InvalidInput, std::move(text)};
@@ -144,8 +158,82 @@ PoolConfig as_resized(PoolConfig pool, std::string_view name) {
   options.gutter = {};
   options.delete_log = {};
   options.reads = {};
+  options.diversion = {};
+  options.max_inflight = std::max(options.max_inflight, kFleetRequestsMin);
+  options.max_queue_bytes = std::max(options.max_queue_bytes, kFleetQueueBytesMin);
+  options.redis.max_pins = std::max(options.redis.max_pins, kFleetRequestsMin);
+  options.redis.max_blocked = 0;
   options.redis.databases += std::exchange(options.redis.db_base, 0);
   return pool;
+}
+
+/// The mover has connections of its own, so that no client waits for its timeouts.
+PoolConfig as_moved(const PoolConfig& pool, std::string_view name) {
+  PoolConfig moved = as_resized(pool, name);
+  backend::PoolOptions& options = moved.options;
+  options.timeout = std::max(options.timeout.value_or(kMoveTimeoutMin), kMoveTimeoutMin);
+  options.queue_timeout.reset();
+  options.stall_timeout.reset();
+  options.check_interval = {};
+  options.has_breaker = false;
+  options.redis.syncs_functions = false;
+  return moved;
+}
+
+/// Returns the new pool with the servers that only the old one has. A subscriber listens at all.
+PoolConfig as_subscribed(const PoolConfig& before, const PoolConfig& after) {
+  PoolConfig all = as_resized(after, kChannelPoolName);
+  backend::PoolOptions& options = all.options;
+  options.redis.subscribe_on = backend::SubscribeOn::All;
+  options.redis.syncs_functions = false;
+  if (options.topology.kind != before.options.topology.kind) {
+    return all;
+  }
+  options.placement = {};
+  all.credentials.append_range(before.credentials);
+  for (placement::ServerOptions server : before.options.servers) {
+    if (std::ranges::none_of(after.options.servers, [&](const placement::ServerOptions& other) {
+          return server.host == other.host && server.port == other.port;
+        })) {
+      server.name = server.label = server.point_label = "old-" + server.label;
+      all.credentials.push_back({.match = server.name,
+                                 .user = before.options.redis.user,
+                                 .password = before.server_password(),
+                                 .tls = before.options.tls});
+      options.servers.push_back(std::move(server));
+    }
+  }
+  for (const backend::ServerGroup& master : before.options.topology.masters) {
+    if (!std::ranges::contains(options.topology.masters, master.name,
+                               &backend::ServerGroup::name)) {
+      options.topology.masters.push_back(master);
+    }
+  }
+  for (const backend::ServerGroup& group : before.options.topology.groups) {
+    if (!std::ranges::contains(options.topology.groups, group.name, &backend::ServerGroup::name)) {
+      options.topology.groups.push_back(group);
+    }
+  }
+  return all;
+}
+
+/// The files describe one proxy, which may be a sidecar, and the command serves all of them. The
+/// rest, such as the admin port and the log file, belongs to a proxy that may run beside it.
+config::ProcessOptions process_of_resize(const config::ProcessOptions& proxy) {
+  config::ProcessOptions process;
+  process.workers = proxy.workers > std::thread::hardware_concurrency() ? proxy.workers : 0;
+  const auto host_bytes = static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)) *
+                          static_cast<std::uint64_t>(getpagesize());
+  process.memory_limit_bytes = std::max(
+      {process.memory_limit_bytes, proxy.memory_limit_bytes, host_bytes / kHostMemoryDivisor});
+  process.io = proxy.io;
+  process.batching = proxy.batching;
+  process.item_bytes_max = proxy.item_bytes_max;
+  process.exposes_keys = proxy.exposes_keys;
+  process.drain_timeout = proxy.drain_timeout;
+  process.takeover_timeout = proxy.takeover_timeout;
+  process.log.level = base::LogLevel::Warning;
+  return process;
 }
 
 route::RouteSpec route_to(std::string_view pool) {
@@ -154,10 +242,10 @@ route::RouteSpec route_to(std::string_view pool) {
   return spec;
 }
 
-route::RouteSpec moving_route() {
+route::RouteSpec moving_route(std::string_view from, std::string_view to) {
   route::RouteSpec spec;
   spec.kind = route::RouteKind::WarmUp;
-  spec.children = {route_to(kNewPoolName), route_to(kOldPoolName)};
+  spec.children = {route_to(to), route_to(from)};
   spec.fill.moves = true;
   return spec;
 }
@@ -196,17 +284,7 @@ base::Result<ResizePlan> ResizePlan::load(const ResizeFiles& files) {
     return resize_refusal(
         fmt::format("both files give pool '{}' the same servers and hash", *name));
   }
-  // The rest, such as the admin port and the log file, belongs to a proxy that may run beside this.
-  const config::ProcessOptions& process = before->process;
-  plan.process_.workers = process.workers;
-  plan.process_.io = process.io;
-  plan.process_.batching = process.batching;
-  plan.process_.memory_limit_bytes = process.memory_limit_bytes;
-  plan.process_.item_bytes_max = process.item_bytes_max;
-  plan.process_.exposes_keys = process.exposes_keys;
-  plan.process_.drain_timeout = process.drain_timeout;
-  plan.process_.takeover_timeout = process.takeover_timeout;
-  plan.process_.log.level = base::LogLevel::Warning;
+  plan.process_ = process_of_resize(before->process);
   plan.clients_.name = *name;
   plan.clients_.is_redis = plan.old_.is_redis();
   return plan;
@@ -218,6 +296,9 @@ base::Result<void> ResizePlan::listen_at(const config::Endpoint& endpoint,
                                          const net::TlsOptions& tls) {
   config::ListenerOptions& listener = clients_.listeners.emplace_back();
   listener.endpoint = endpoint;
+  if (old_.is_redis()) {
+    listener.allow = {"client|unblock"};  // A proxy takes its blocked commands back with it.
+  }
   const config::Endpoint reached = entrance(endpoint.port);
   placement::ServerOptions server;
   server.host = reached.is_unix() ? reached.path : reached.host;
@@ -276,24 +357,30 @@ base::Result<void> ResizePlan::ask_for_login(const std::string& user,
 
 config::Model ResizePlan::model_of(ResizeStep step,
                                    const std::shared_ptr<route::MoveControl>& mover) const {
-  config::Model model{.process = process_,
-                      .pools = {as_resized(old_, kOldPoolName), as_resized(new_, kNewPoolName)}};
+  config::Model model{
+      .process = process_,
+      .pools = {as_resized(old_, kOldPoolName), as_resized(new_, kNewPoolName),
+                as_moved(old_, kOldMoverPoolName), as_moved(new_, kNewMoverPoolName)}};
+  if (clients_.is_redis) {
+    model.pools.push_back(as_subscribed(old_, new_));
+  }
   // The mover has an entry of its own, which no step changes, so that it outlasts the reloads.
   config::RouteConfig& moves = model.process.routes.emplace_back();
   moves.name = clients_.name + " mover";
   moves.is_redis = clients_.is_redis;
-  moves.spec = moving_route();
+  moves.spec = moving_route(kOldMoverPoolName, kNewMoverPoolName);
   moves.spec.fill.mover = mover;
   if (step == ResizeStep::Checking || clients_.listeners.empty()) {
     return model;
   }
   route::RouteSpec usual = step == ResizeStep::Moving
-                               ? moving_route()
+                               ? moving_route(kOldPoolName, kNewPoolName)
                                : route_to(step == ResizeStep::Moved ? kNewPoolName : kOldPoolName);
   route::RouteSpec& root = model.process.routes.emplace_back(clients_).spec;
   if (clients_.is_redis) {
     root.kind = route::RouteKind::Resize;
-    root.children = {std::move(usual), route_to(kOldPoolName), route_to(kNewPoolName)};
+    root.children = {std::move(usual), route_to(kOldPoolName), route_to(kNewPoolName),
+                     route_to(kChannelPoolName)};
   } else {
     root = std::move(usual);
   }

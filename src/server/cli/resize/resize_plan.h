@@ -18,9 +18,10 @@
 
 namespace kvferry::cli {
 
-/// The names of the two pools in the configuration of a step.
-inline constexpr std::string_view kOldPoolName = "old";
-inline constexpr std::string_view kNewPoolName = "new";
+/// The names of the clients' two pools in the configuration of a step, which errors and metrics
+/// show.
+inline constexpr std::string_view kOldPoolName = "resize-old";
+inline constexpr std::string_view kNewPoolName = "resize-new";
 
 struct ResizeFiles {
   std::string old_path{};
@@ -35,12 +36,19 @@ class ResizePlan {
 
   /// Prepares the listener. `tls` has only the certificate and the key, if any.
   base::Result<void> listen_at(const config::Endpoint& endpoint, const net::TlsOptions& tls);
+  void serve_metrics_at(const config::Endpoint& endpoint) {
+    process_.admin.emplace().endpoint = endpoint;
+  }
   config::Model model_of(ResizeStep step, const std::shared_ptr<route::MoveControl>& mover) const;
 
   const ResizeFiles& files() const { return files_; }
   /// Returns the address at which the proxies reach the listener, once that has `port`.
   config::Endpoint entrance(std::uint16_t port) const;
   bool has_fixed_servers() const { return !old_.has_topology(); }
+  bool holds_cache() const { return old_.holds_cache() && new_.holds_cache(); }
+  bool flushes_returning_servers() const {
+    return old_.options.on_return == backend::OnReturn::Flush;
+  }
   std::uint32_t first_database() const { return old_.options.redis.db_base; }
   /// These change only with the settings that decide where a key lies.
   std::string old_digest() const;

@@ -3,18 +3,37 @@
 #include <array>
 #include <chrono>
 #include <fmt/format.h>
+#include <span>
 #include <sys/socket.h>
 #include <utility>
 
 #include "core/base/number_text.h"
 #include "core/base/text.h"
 #include "core/protocol/resp/reply_cursor.h"
+#include "core/protocol/resp/request_writer.h"
+#include "core/request/key_effect.h"
 
 namespace kvferry::cli {
 namespace {
 
 constexpr std::size_t kProbeReadBytes = std::size_t{16} << 10;
 constexpr std::size_t kProbeShownBytes = 200;
+/// The key of an interrupted test expires after a minute.
+constexpr std::string_view kProbeKeySeconds = "60";
+constexpr std::string_view kProbeKeyMillis = "60000";
+
+/// memcached evicts within each size class, so one that has evicted counts as full.
+ServerFacts memcached_facts(std::string_view stats, const std::string& address) {
+  const auto figure = [&](std::string_view name) {
+    return base::leading_number(resp::info_field(stats, name, ' '));
+  };
+  ServerFacts facts{.run = address, .evictions = figure("STAT evictions")};
+  if (const std::uint64_t limit = figure("STAT limit_maxbytes"); limit != 0) {
+    facts.room_bytes = limit - std::min(limit, figure("STAT bytes"));
+    facts.free_bytes = facts.evictions == 0 ? facts.room_bytes : 0;
+  }
+  return facts;
+}
 
 base::Error unexpected_probe_reply(std::string_view request, std::string_view reply) {
   return {base::ErrorCode::Refused,
@@ -50,39 +69,38 @@ base::Result<void> ServerProbe::open(const ProbedServer& server) {
 
 base::Result<std::string> ServerProbe::identify(const std::string& marker) {
   if (is_redis_) {
-    const auto id = ask_for_field("*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n", "run_id");
-    return id && id->empty() ? address_ : id;
+    const auto info = ask_for_figures();
+    return info ? (facts_.run.empty() ? address_ : facts_.run) : info;
   }
   auto reply = ask(fmt::format("add {} 0 3600 {}\r\n{}\r\n", marker, address_.size(), address_));
   if (reply && !reply->ends_with("STORED\r\n")) {
     return unexpected_probe_reply("add", *reply);
   }
-  reply = reply ? ask(fmt::format("mg {} v\r\n", marker)) : reply;
+  request::KeyBuffer buffer;
+  const std::string_view encoded = memcache::encode_base64_key(marker, buffer);
+  reply = reply ? ask(fmt::format("mg {} b v\r\n", encoded)) : reply;
   if (reply && !reply->starts_with("VA ")) {
-    return unexpected_probe_reply("mg, which needs memcached 1.6", *reply);
+    return unexpected_probe_reply("mg with the flag b, which needs memcached 1.6.10", *reply);
   }
   return reply ? receive() : reply;
 }
 
 base::Result<void> ServerProbe::forget(const std::string& marker) {
-  if (is_redis_) {
-    return {};
-  }
-  const auto reply = ask(fmt::format("delete {}\r\n", marker));
+  const auto reply = is_redis_ ? call({"DEL", marker}) : ask(fmt::format("delete {}\r\n", marker));
   return reply ? base::Result<void>() : reply.error();
 }
 
 base::Result<std::optional<ClientReport>> ServerProbe::report() {
-  const auto accepted =
-      is_redis_ ? ask_for_field("*2\r\n$4\r\nINFO\r\n$5\r\nstats\r\n", "total_connections_received")
-                : ask_for_field("stats\r\n", "STAT total_connections");
-  const auto list = !accepted   ? accepted
-                    : is_redis_ ? ask("*2\r\n$6\r\nCLIENT\r\n$4\r\nLIST\r\n")
+  const auto figures = ask_for_figures();
+  const auto list = !figures    ? figures
+                    : is_redis_ ? call({"CLIENT", "LIST"})
                                 : ask("stats conns\r\n");
   if (!list) {
     return list.error();
   }
-  const auto count = base::to_number(*accepted);
+  const auto count =
+      base::to_number(is_redis_ ? resp::info_field(*figures, "total_connections_received")
+                                : resp::info_field(*figures, "STAT total_connections", ' '));
   ClientReport report{.at = std::chrono::steady_clock::now(),
                       .accepted = count.value_or(0),
                       .clients = is_redis_ ? parse_client_list(*list) : parse_stats_conns(*list),
@@ -91,14 +109,58 @@ base::Result<std::optional<ClientReport>> ServerProbe::report() {
   return !count || report.clients.empty() ? std::nullopt : std::optional(std::move(report));
 }
 
-/// Returns an empty text if the server has no such field. No resize works without Redis's INFO.
-base::Result<std::string> ServerProbe::ask_for_field(std::string_view request,
-                                                     std::string_view name) {
-  const auto reply = ask(request);
+/// Updates facts(). No resize works without Redis's INFO.
+base::Result<std::string> ServerProbe::ask_for_figures() {
+  auto reply = is_redis_ ? call({"INFO"}) : ask("stats\r\n");
   if (!reply || reply->starts_with('-')) {
     return reply ? unexpected_probe_reply("INFO", *reply) : reply;
   }
-  return std::string(resp::info_field(*reply, name, is_redis_ ? ':' : ' '));
+  facts_ = is_redis_ ? read_server_facts(*reply) : memcached_facts(*reply, address_);
+  return reply;
+}
+
+base::Result<std::optional<std::uint64_t>> ServerProbe::item_bytes_max() {
+  const auto settings = ask("stats settings\r\n");
+  if (!settings) {
+    return settings.error();
+  }
+  return base::to_number(resp::info_field(*settings, "STAT item_size_max", ' '));
+}
+
+base::Result<std::string> ServerProbe::dump(const std::string& marker) {
+  auto reply = call({"RPUSH", marker, "1"});
+  if (!reply || is_unknown_command(*reply)) {
+    return reply ? std::string() : reply;
+  }
+  if (reply->starts_with("-OOM")) {  // Any key of a full server shows its format.
+    const auto key = call({"RANDOMKEY"});
+    reply = key ? call({"DUMP", *key}) : key;
+  } else if (reply->starts_with(':')) {
+    reply = call({"EXPIRE", marker, kProbeKeySeconds});
+    reply = reply ? call({"DUMP", marker}) : reply;
+  }
+  if (reply && reply->starts_with('-')) {
+    return unexpected_probe_reply("a test of DUMP", *reply);
+  }
+  return reply && *reply == "$-1\r\n" ? std::string() : reply;
+}
+
+base::Result<std::string> ServerProbe::try_to_restore(const std::string& marker,
+                                                      const std::string& payload) {
+  const auto reply = call({"RESTORE", marker, kProbeKeyMillis, payload, "REPLACE"});
+  if (!reply) {
+    return reply;
+  }
+  const bool is_refused = reply->starts_with('-') && !reply->starts_with("-OOM");
+  // The error for an unknown command goes on to quote the payload.
+  return is_refused ? unexpected_probe_reply("RESTORE", reply->substr(0, reply->find(','))).text()
+                    : std::string();
+}
+
+base::Result<std::string> ServerProbe::call(std::initializer_list<std::string_view> words) {
+  std::string request;
+  resp::append_request(std::span(words.begin(), words.size()), request);
+  return ask(request);
 }
 
 base::Result<std::string> ServerProbe::ask(std::string_view request) {

@@ -1,11 +1,13 @@
 // ServerProbe: a blocking connection to one memcached or Redis server, which asks about its
-// clients.
+// clients, its memory and the keys that it can take.
 //
 // Errors:  After one, the probe must be replaced. No text contains the password.
 // Threads: one at a time.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +16,7 @@
 #include "core/net/address.h"
 #include "proxy/backend/greeting.h"
 #include "server/cli/client_socket.h"
+#include "server/cli/copy/survey.h"
 #include "server/cli/resize/client_ledger.h"
 
 namespace kvferry::cli {
@@ -25,6 +28,7 @@ struct ProbedServer {
   std::string label{};
   net::Address address{};
   bool is_redis = false;
+  bool is_old = false;  // It is of the old list, and otherwise of the new one.
   backend::Greeting login{};
   SocketOptions socket{};
 };
@@ -42,11 +46,21 @@ class ServerProbe {
   /// Sets all of the report but what only this process knows. Returns nothing if the server refuses
   /// to list its clients.
   base::Result<std::optional<ClientReport>> report();
+  /// Returns what the latest report() has found out about the server's memory.
+  const ServerFacts& facts() const { return facts_; }
+
+  /// Returns memcached's `item_size_max`, if the server names it.
+  base::Result<std::optional<std::uint64_t>> item_bytes_max();
+  /// Returns a Redis server's DUMP of a list, or an empty text if the server has no lists.
+  base::Result<std::string> dump(const std::string& marker);
+  /// Returns the error with which a Redis server refuses that payload, or an empty text.
+  base::Result<std::string> try_to_restore(const std::string& marker, const std::string& payload);
 
  private:
   /// Returns the text of a Redis server's bulk string, or else the whole reply.
   base::Result<std::string> ask(std::string_view request);
-  base::Result<std::string> ask_for_field(std::string_view request, std::string_view name);
+  base::Result<std::string> call(std::initializer_list<std::string_view> words);
+  base::Result<std::string> ask_for_figures();
   base::Result<std::string> receive();
   /// Returns the size of the first reply in `input_`, or 0 if that is incomplete.
   std::size_t reply_bytes() const;
@@ -55,6 +69,7 @@ class ServerProbe {
   bool is_redis_ = false;
   std::string address_;
   std::string input_;
+  ServerFacts facts_;
 };
 
 /// Returns the address of this end of a socket, or of the other. It is not set after an error.

@@ -8,6 +8,7 @@
 #include <set>
 #include <span>
 
+#include "core/base/check.h"
 #include "core/base/number_text.h"
 #include "core/net/connect_tally.h"
 #include "proxy/route/keys/server_aliases.h"
@@ -17,6 +18,8 @@ namespace {
 
 /// The description of a host names this many of its connections.
 constexpr std::size_t kNamedConnectionsMax = 4;
+/// The payload of DUMP ends with two bytes for its version, and eight for a checksum.
+constexpr std::size_t kPayloadFooterBytes = 10;
 
 base::Error error_of_server(const ProbedServer& server, const base::Error& cause) {
   return {cause.code(), fmt::format("server {}: {}", server.label, cause.text())};
@@ -68,6 +71,7 @@ base::Result<ServerSurvey> ServerSurveyor::survey(const std::vector<ProbedServer
       failure = error_of_server(watched.server, review_result.error());
       break;
     }
+    survey.servers[identity] = watched.found;
     const std::optional<OtherClients>& found = *review_result;
     if (!found) {
       survey.blind.push_back(watched.server.label);
@@ -126,6 +130,9 @@ base::Result<void> ServerSurveyor::identify(const std::vector<ProbedServer>& ser
             .first->second;
     one.addresses.push_back(server.address);
   }
+  if (const auto tried = failure ? base::Result<void>() : try_keys(watched, marker); !tried) {
+    failure = tried.error();
+  }
   for (auto& [identity, one] : watched) {
     if (const auto forgotten = one.probe ? one.probe->forget(marker) : base::Result<void>();
         !forgotten) {
@@ -135,8 +142,53 @@ base::Result<void> ServerSurveyor::identify(const std::vector<ProbedServer>& ser
   if (failure) {
     return *failure;
   }
+  for (const ProbedServer& server : servers) {
+    Watched& one = watched.at(identities.at(server.address.to_string()));
+    one.found.label = one.server.label;
+    (server.is_old ? one.found.is_old : one.found.is_new) = true;
+  }
   identities_ = std::move(identities);
   watched_ = std::move(watched);
+  return {};
+}
+
+base::Result<void> ServerSurveyor::try_keys(std::map<std::string, Watched>& watched,
+                                            const std::string& marker) {
+  struct Format {
+    std::string payload;
+    std::vector<std::string> writers;
+  };
+  std::map<std::string, Format> formats;  // By the version in the payload's footer.
+  for (auto& [identity, one] : watched) {
+    KVF_CHECK(one.probe.has_value());
+    if (!one.server.is_redis) {
+      const auto limit = one.probe->item_bytes_max();
+      if (!limit) {
+        return error_of_server(one.server, limit.error());
+      }
+      one.found.item_bytes_max = *limit;
+    } else if (const auto payload = one.probe->dump(marker); !payload) {
+      return error_of_server(one.server, payload.error());
+    } else if (payload->size() > kPayloadFooterBytes) {
+      Format& format = formats[payload->substr(payload->size() - kPayloadFooterBytes, 2)];
+      format.payload = *payload;
+      format.writers.push_back(identity);
+    }
+  }
+  for (auto& [identity, one] : watched) {
+    KVF_CHECK(one.probe.has_value());
+    for (const auto& [version, format] : formats) {
+      const auto refusal = one.probe->try_to_restore(marker, format.payload);
+      if (!refusal) {
+        return error_of_server(one.server, refusal.error());
+      }
+      for (const std::string& writer : format.writers) {
+        if (!refusal->empty() && writer != identity) {
+          one.found.unreadable[writer] = *refusal;
+        }
+      }
+    }
+  }
   return {};
 }
 
@@ -152,6 +204,7 @@ base::Result<std::optional<OtherClients>> ServerSurveyor::review(Watched& watche
   if (!answer) {
     return answer.error();
   }
+  watched.found.facts = watched.probe->facts();
   std::optional<ClientReport>& report = *answer;
   if (!report) {
     return std::optional<OtherClients>();

@@ -88,7 +88,7 @@ TEST_F(Tiers, ALongQueueForOneKeyDoesNotGrowTheStack) {
   TierRoute route = make(RouteKind::Levels);
   const test::Outcome* last = nullptr;
   for (int i = 0; i < 20000; ++i) {
-    last = &send_in_order(route, "mg k\r\n");
+    last = &send_in_order(route, "md k\r\n");
   }
   EXPECT_EQ(a_.take().size(), 1U);
   a_.answer_at_once = "HD\r\n";
