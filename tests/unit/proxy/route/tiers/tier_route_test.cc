@@ -90,9 +90,10 @@ TEST_F(Tiers, ALongQueueForOneKeyDoesNotGrowTheStack) {
   for (int i = 0; i < 20000; ++i) {
     last = &send_in_order(route, "md k\r\n");
   }
-  EXPECT_EQ(a_.take().size(), 1U);
-  a_.answer_at_once = "HD\r\n";
-  a_.answer("HD\r\n");
+  EXPECT_EQ(b_.take().size(), 1U);
+  a_.answer_at_once = "DELETED\r\n";
+  b_.answer_at_once = "HD\r\n";
+  b_.answer("HD\r\n");
   order_.send_due();
   EXPECT_EQ(last->bytes, "HD\r\n");
 }
