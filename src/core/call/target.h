@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,8 +34,6 @@ struct BlockPlace {
   std::uint64_t slot = 0;  // All keys of the transaction must have this slot.
   /// The target that a route has chosen, kept only for comparison. Null until it has chosen one.
   const Target* way = nullptr;
-  /// If it is set, a replicating route also asks its other children, and keeps their places there.
-  std::map<const void*, BlockPlace>* replicas = nullptr;
 };
 
 /// The server to which a Redis request would go, and why.

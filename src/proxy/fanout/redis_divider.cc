@@ -159,8 +159,7 @@ std::string_view RedisDivider::join(const redis::Request& request, call::BlockPl
   if (place.way != nullptr && place.way != way) {
     return request::kApartError;
   }
-  const bool waits_for_exec = has_channel(request) && place.replicas == nullptr;
-  const std::string_view error = waits_for_exec ? "" : way->join(request, place);
+  const std::string_view error = has_channel(request) ? "" : way->join(request, place);
   place.way = way;
   return error;
 }
