@@ -14,6 +14,7 @@
 #include "config/advice/model_advice.h"
 #include "config/cache_needs.h"
 #include "config/keys/key_table.h"
+#include "config/pools/diversion_rules.h"
 #include "config/pools/pool_reader.h"
 #include "config/routes/lua_reader.h"
 #include "config/routes/route_reader.h"
@@ -106,6 +107,7 @@ class Loading {
     check_references();
     add_ipv4_listeners(taken_, model_);
     if (!state_.problems.has_errors()) {
+      settle_diversions(model_, taken_.unlistened, state_.problems);
       warn_of_loops(model_, state_);
       refuse_path_mistakes(model_, state_);
       check_users(model_, reads_files, state_);

@@ -165,9 +165,6 @@ void check_delete_log(const PoolDraft& pool, Reader& reader) {
   };
   if (!may_name_directory(options.delete_log.directory)) {
     refuse("must name a directory", "write a path such as /var/lib/kvferry/deletes");
-  } else if (options.topology.kind != backend::TopologyKind::Fixed) {
-    refuse("needs a fixed list of servers, so that each key has a lasting owner",
-           "list the servers, or remove the key");
   } else if (options.placement.distribution == placement::DistributionKind::Random) {
     refuse("cannot be used with 'distribution: random', where any server may hold a key",
            "choose another distribution");
@@ -494,6 +491,7 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
                                                                 : backend::OnDown::Keep);
   if (pool.listeners.empty() && pool.node->find("restart_wait") == nullptr) {
     options.restart_wait = base::Millis(0);
+    taken.unlistened.insert(pool.config.name);
   }
   options.placement.weights_given = pool.has_weights || options.servers.empty();
   check_protocol(pool, reader);

@@ -7,6 +7,7 @@ import resource
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -15,6 +16,9 @@ START_SECONDS = 15.0
 IS_SANITIZED = os.environ.get("KVFERRY_BUILD", "release") in ("asan", "tsan")
 STOP_SECONDS = 20.0
 IDLE_SAMPLES = 10
+# Short commands such as `kvferry check` share this state directory. Each Process has one beside its log.
+_SHARED_STATE = tempfile.TemporaryDirectory(prefix="kvferry-state-")  # pylint: disable=consider-using-with
+os.environ["STATE_DIRECTORY"] = _SHARED_STATE.name
 
 
 def wait_for(condition, seconds: float, what: str, poll_seconds: float = 0.01):
@@ -59,6 +63,9 @@ class Process:
     def __init__(self, argv, log: Path, env=None, descriptors=None, cwd=None, cpu=None):
         self.argv = [str(word) for word in argv]
         self.log = Path(log)
+        env = dict(os.environ if env is None else env)
+        if env.get("STATE_DIRECTORY", _SHARED_STATE.name) == _SHARED_STATE.name:
+            env["STATE_DIRECTORY"] = str(self.log.absolute().with_suffix(".state"))
 
         def prepare():
             if descriptors is not None:

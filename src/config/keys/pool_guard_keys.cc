@@ -43,19 +43,20 @@ constexpr Key<Pool> kGuardKeys[] = {
      kOptionField<&backend::PoolOptions::gutter, &backend::GutterOptions::ttl>},
     {{.name = "delete_log",
       .type = ValueType::Text,
-      .doc = "Directory for the deletes that a server has missed, which are replayed before it "
-             "serves again. A pool that diverts keys also keeps its diverted writes there, so that "
-             "they survive a restart of the proxy. Use it only for caches."},
+      .doc =
+          "Directory for the deletes that a server has missed, which are replayed before it "
+          "serves again. A pool that diverts keys also keeps those keys there. Its default is "
+          "`deletes` in `$STATE_DIRECTORY`, or else in `/var/lib/kvferry` if that exists. Without "
+          "either, such a pool requires this key."},
      kDeleteLogField<&backend::DeleteLogOptions::directory>},
     {{.name = "delete_log_size",
       .type = ValueType::Bytes,
       .least = 4096,
       .most = std::int64_t{1} << 36,
       .default_text = "16mb",
-      .doc =
-          "Maximum size of each log of keys, on disk or in memory. A full log fails further "
-          "diverted writes. Each 4mb lengthen the [settling](../routes.md#a-server-returns) by a "
-          "second."},
+      .doc = "Maximum size of each log of keys. A full log fails further "
+             "diverted writes. After a long outage, each 4mb lengthen the "
+             "[settling](../routes.md#a-server-returns) by a second."},
      kDeleteLogField<&backend::DeleteLogOptions::bytes_max>},
     {{.name = "delete_log_overflow",
       .type = ValueType::Enum,

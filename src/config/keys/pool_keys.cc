@@ -312,7 +312,7 @@ constexpr Key<Pool> kOurKeys[] = {
              "redistributes all keys in a twemproxy file, and otherwise means `next`. These "
              "three are for caches: a server that returns "
              "[serves no replaced value](../routes.md#a-server-returns), unless only some proxies "
-             "can reach it, or a proxy without `delete_log` has restarted meanwhile. "
+             "can reach it. "
              "`refuse`, for memcached, fails them until its health checks pass, but at least for "
              "`server_retry_timeout`.",
       .choices = kOnDownWords,

@@ -28,7 +28,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kHourMillis,
       .default_text = "1s",
       .doc = "Time that requests wait for a lost server, within their timeouts, before they fail "
-             "fast. Pools without a listener default to 0s, so that routes fail over at once."},
+             "fast or are [diverted](../routes.md#a-server-returns). A pool that has no listener "
+             "and diverts no keys defaults to 0s."},
      {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::restart_wait>,
       [](const PoolConfig& pool, const Writer& writer) {
         YamlValue written = writer.value(pool.options.restart_wait);
@@ -71,7 +72,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .most = kHourMillis,
       .default_text = "0s",
       .doc = "Interval between health checks (`PING` or `version`); 0s checks only new and failed "
-             "servers, or all once a second in a pool that has replicas or diverts keys. A "
+             "servers, or all once a second in a pool that has replicas or diverts keys. The "
+             "latter also checks four times within `restart_wait`, down to 250ms. A "
              "loading server is unhealthy."},
      kOptionField<&backend::PoolOptions::check_interval>},
     {{.name = "check_timeout",
@@ -107,7 +109,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "serve",
       .doc = "`flush` empties a recovered server (`flush_all`, or `FLUSHDB` on the pool's "
              "databases) if a write of this proxy has failed there. A pool that diverts keys "
-             "flushes only when their log overflows. Use it only for caches.",
+             "does that only when their log overflows. A Redis server is also emptied when `INFO` "
+             "shows a new `run_id`, because it may have loaded an old snapshot.",
       .choices = kOnReturnWords},
      kOptionField<&backend::PoolOptions::on_return>},
     {{.name = "slow_client_timeout",

@@ -34,12 +34,13 @@ void for_each_writing_route(const RouteSpec& spec, bool is_redis, const Visit& v
 }
 
 /// Returns how many leading children of `spec` own their keys. Children in a random order are equal
-/// caches, of which none is a key's owner.
+/// caches, of which none is a key's owner, and children with the same data divert nothing.
 std::size_t count_owning_children(const RouteSpec& spec) {
   if (spec.kind == RouteKind::ZoneFailover) {
     return 1;
   }
-  if (spec.kind != RouteKind::Failover || spec.failover.sticky != route::Sticky::Off) {
+  if (spec.kind != RouteKind::Failover || spec.failover.sticky != route::Sticky::Off ||
+      spec.failover.has_same_data) {
     return 0;
   }
   return spec.failover.shuffles ? spec.failover.fixed_children : spec.children.size();
@@ -97,6 +98,30 @@ backend::DiversionOptions diversion_of(const Model& model, const PoolConfig& poo
     });
   }
   return diversion;
+}
+
+void settle_diversions(Model& model, const std::set<std::string, std::less<>>& unlistened,
+                       ProblemList& problems) {
+  for (PoolConfig& pool : model.pools) {
+    const bool is_unlistened = unlistened.contains(pool.name);
+    const bool needs_diversion = pool.options.delete_log.is_on() && pool.has_topology();
+    if (!is_unlistened && !needs_diversion) {
+      continue;
+    }
+    const bool diverts = diversion_of(model, pool).is_on();
+    if (is_unlistened && diverts) {
+      pool.options.restart_wait = backend::PoolOptions().restart_wait;
+    }
+    if (needs_diversion && !diverts) {
+      problems.add(
+          {.code = "E-range",
+           .where = pool.where,
+           .pool = pool.name,
+           .key = "delete_log",
+           .message = "'delete_log' needs a fixed list of servers, or a pool that diverts keys",
+           .hint = "list the servers, or remove the key"});
+    }
+  }
 }
 
 }  // namespace kvferry::config

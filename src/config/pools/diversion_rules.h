@@ -3,7 +3,12 @@
 // behaviour.
 #pragma once
 
+#include <functional>
+#include <set>
+#include <string>
+
 #include "config/model.h"
+#include "config/problem.h"
 
 namespace kvferry::config {
 
@@ -11,5 +16,10 @@ namespace kvferry::config {
 bool is_diverted_by_ejection(const PoolConfig& pool);
 
 backend::DiversionOptions diversion_of(const Model& model, const PoolConfig& pool);
+
+/// Applies the rules that depend on all routes. The pools in `unlistened` have neither a listener
+/// nor a `restart_wait`. If they divert keys they wait too, so that a short restart diverts none.
+void settle_diversions(Model& model, const std::set<std::string, std::less<>>& unlistened,
+                       ProblemList& problems);
 
 }  // namespace kvferry::config

@@ -155,6 +155,12 @@ void TopologyRules::take_masters_from_servers() {
 }
 
 void TopologyRules::check_dns() {
+  if (options_.redis.auth_mode == backend::AuthMode::Passthrough) {
+    refuse("auth_mode",
+           "cannot be 'passthrough' with DNS entries: kvferry has no login with which to flush a "
+           "server that gains keys",
+           "list the servers, or write auth_mode: proxy");
+  }
   const placement::DistributionKind distribution = options_.placement.distribution;
   if (distribution == placement::DistributionKind::Modula ||
       distribution == placement::DistributionKind::Jump) {

@@ -193,7 +193,9 @@ struct Origin {
   std::int32_t client_fd = 0;  // The client's descriptor, as a number for logs.
   /// The client may continue before this call is answered, so the call must stay on the shared
   /// connection however large it is (see kApartBytesMin).
-  bool is_unawaited = false;
+  bool is_unawaited : 1 = false;
+  /// A failover route has a substitute for the call's target (proxy/pool/diversion.h).
+  bool may_be_diverted : 1 = false;
   /// The Redis client has sent READONLY, so replicas may serve its reads.
   bool allows_replicas : 1 = false;
   /// The request must see the primary's data, whatever the pool's read policy is.

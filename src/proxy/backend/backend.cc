@@ -27,12 +27,17 @@ Link& Backend::link_for(const Call& call) {
 }
 
 Link* Backend::admit(const Call& call, Failure& why) {
+  Link& link = link_for(call);
   // The first test saves most pools a call for each request.
   if (setup_.delete_log != nullptr && is_withheld() && !passes_withheld(call)) [[unlikely]] {
-    why = kWithheld;
-    return nullptr;
+    // Where keys are diverted, calls wait in their order for a link that has yet to connect.
+    const bool may_wait = options().diversion.is_on() && link.stage() <= Link::Stage::Connecting &&
+                          (awaits_return() || !link.is_empty());
+    if (!may_wait) {
+      why = kWithheld;
+      return nullptr;
+    }
   }
-  Link& link = link_for(call);
   if (const auto refusal = link.admit()) {
     // A backend that an operator has disabled has no address either, but is reported as down.
     const bool is_out =
@@ -99,6 +104,9 @@ void Backend::configure(Setup setup) {
         link->clear_backoff();
       }
     }
+  }
+  if (setup_.health->is_down()) {
+    loop_.defer(reap_task_);
   }
 }
 
@@ -252,6 +260,13 @@ void Backend::on_link_empty(Link& link) {
 }
 
 void Backend::reap() {
+  // Later requests for a diverted server's keys would overtake the calls that wait for it.
+  for (const auto& link : links_) {
+    if (options().diversion.is_on() && setup_.health->is_down() && !link->is_empty() &&
+        link->stage() <= Link::Stage::Connecting) {
+      link->shut(FailureKind::Down);
+    }
+  }
   retire_empty_aside();
   std::erase_if(aside_, [](const auto& link) { return link->is_retired() && link->is_empty(); });
   uploads_.reap();

@@ -1,6 +1,7 @@
 #include "proxy/backend/greeting.h"
 
 #include <algorithm>
+#include <functional>
 #include <span>
 #include <utility>
 
@@ -108,6 +109,11 @@ bool has_primary_data(std::string_view info) noexcept {
              kLinkDownSecondsMax;
 }
 
+std::uint64_t run_of(std::string_view info) noexcept {
+  const std::string_view id = resp::info_field(info, "run_id");
+  return id.empty() ? 0 : std::hash<std::string_view>()(id) | 1U;
+}
+
 namespace {
 
 GreetingRefusal refusal_in_redis_error(Greeting::Step step, std::string_view line) noexcept {
@@ -122,7 +128,7 @@ GreetingRefusal refusal_in_redis_error(Greeting::Step step, std::string_view lin
     const bool is_waiting = line.starts_with("-LOADING") || line.starts_with("-MASTERDOWN");
     return is_waiting ? GreetingRefusal::NotReady : GreetingRefusal::None;
   }
-  if (step == Greeting::Step::Replication) {
+  if (step == Greeting::Step::Replication || step == Greeting::Step::Run) {
     return GreetingRefusal::None;
   }
   if (step == Greeting::Step::Auth &&

@@ -6,6 +6,7 @@
 //   SELECT n                unless n is 0
 //   READONLY                for reads from a replica of a Redis Cluster
 //   INFO replication        for reads from any replica, which may have restarted without data
+//   INFO server             with `on_return: flush`, to notice a restart
 //   PING                    after the server was lost, or the connection was idle for long
 //
 // AUTH comes first, so that the login also works on servers before 6.0, which lack HELLO. Such a
@@ -33,6 +34,7 @@ struct Greeting {
     Select,
     Readonly,
     Replication,
+    Run,
     Ping,
     MemcachedLogin,
     MemcachedCheck,  // kLoginCheck.
@@ -80,6 +82,9 @@ void add_replica_check(Greeting& greeting);
 /// Whether `info`, the text of INFO replication, describes a replica that holds a whole copy of a
 /// primary's data. That copy may be old, because the link to the primary may be down.
 bool has_primary_data(std::string_view info) noexcept;
+
+/// Returns a hash of the `run_id` in `info`, the text of INFO, or 0 if it has none.
+std::uint64_t run_of(std::string_view info) noexcept;
 
 /// Why a server's reply to the greeting ends the connection.
 enum class GreetingRefusal : std::uint8_t {

@@ -151,7 +151,7 @@ enum class OnOverflow : std::uint8_t { Auto, Flush, Hold };
 
 /// The logs of the deletes that the pool's servers have missed (deletes/README.md).
 struct DeleteLogOptions {
-  std::string directory;                              // Empty: logs, if any, are in memory.
+  std::string directory;                              // Empty: the pool has no logs.
   std::uint64_t bytes_max = std::uint64_t{16} << 20;  // Per log.
   OnOverflow overflow = OnOverflow::Auto;
 
@@ -242,6 +242,11 @@ inline bool returns_by_itself(const PoolOptions& options) {
 /// Returns whether another server or pool receives the keys of an ejected backend.
 inline bool diverts_keys(const PoolOptions& options) {
   return options.on_down != OnDown::Keep && options.on_down != OnDown::Refuse;
+}
+
+/// Returns how long a server must have failed before its keys are diverted.
+inline base::Millis diversion_delay(const PoolOptions& options) {
+  return options.diversion.is_on() ? options.restart_wait : base::Millis(0);
 }
 
 }  // namespace kvferry::backend

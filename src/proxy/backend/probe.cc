@@ -51,7 +51,8 @@ ProbeQuestion flush_question(const PoolOptions& options, const placement::Server
   }
   ProbeQuestion question = probe_question(options, server);
   question.bytes.clear();
-  question.answers = {"+OK\r\n"};
+  // If the server lacks a database, the previous one is flushed again, which is the pool's own too.
+  question.answers = {"+OK\r\n", "-ERR DB index"};
   question.reply_count = 2 * options.redis.databases;
   for (std::uint32_t i = 0; i < options.redis.databases; ++i) {
     const std::string database = std::to_string(options.redis.db_base + i);

@@ -81,7 +81,19 @@ bool ServerState::wants_reconnect() const {
 }
 
 bool ServerState::awaits_return() const {
-  return loop_.now() < awaited_until_ && wants_reconnect();
+  const BackendHealth& health = *setup_.health;
+  if (options().diversion.is_on() && health.is_down()) {
+    return false;
+  }
+  // A failover need not wait for a server that has never answered.
+  const bool is_awaited =
+      health.is_awaited() && (health.has_answered() || options().diversion.by_ejection);
+  return (is_awaited || loop_.now() < awaited_until_) && wants_reconnect();
+}
+
+bool ServerState::admits_run(std::string_view info) {
+  const std::uint64_t run = run_of(info);
+  return run == 0 || setup_.health->admits_run(run);
 }
 
 bool ServerState::may_repeat() {
@@ -100,7 +112,8 @@ bool ServerState::is_withheld() const {
 
 void ServerState::on_link_failed(const Failure& failure) {
   events_.on_backend_failure(options(), setup_.server, failure);
-  if (speaks_against_server(options(), failure) && setup_.health->on_failure()) {
+  if (speaks_against_server(options(), failure) &&
+      setup_.health->on_failure(loop_.now(), diversion_delay(options()))) {
     events_.on_backend_down(options(), setup_.server);
   }
 }

@@ -107,6 +107,7 @@ class ServerState : public LinkHost {
   void on_version_told(bool has_version) final {
     version_answer_ = has_version ? VersionAnswer::Yes : VersionAnswer::No;
   }
+  bool admits_run(std::string_view info) final;
   void on_link_proven() final;
   void on_link_lost() final;
   void on_link_failed(const Failure& failure) final;

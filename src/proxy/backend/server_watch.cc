@@ -22,11 +22,11 @@ ServerWatch::Change ServerWatch::fall(SteadyTime now) noexcept {
   return Change::Fallen;
 }
 
-ServerWatch::Change ServerWatch::on_checked(bool is_well, SteadyTime now) noexcept {
+ServerWatch::Change ServerWatch::on_checked(bool is_well, SteadyTime now, bool may_fall) noexcept {
   checked_at_ = now;
   if (state_ == State::In) {
     in_a_row_ = is_well ? 0 : in_a_row_ + 1;
-    return in_a_row_ >= rules_.fall ? fall(now) : Change::None;
+    return may_fall && in_a_row_ >= rules_.fall ? fall(now) : Change::None;
   }
   if (!is_well) {
     in_a_row_ = 0;

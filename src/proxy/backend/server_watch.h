@@ -50,8 +50,8 @@ class ServerWatch {
 
   /// Reports that the workers have reached the pool's limit of consecutive failures.
   Change on_failures(base::SteadyTime now) noexcept;
-  /// Reports the result of one health check.
-  Change on_checked(bool is_well, base::SteadyTime now) noexcept;
+  /// Reports the result of one health check. Without `may_fall`, a server that is In stays so.
+  Change on_checked(bool is_well, base::SteadyTime now, bool may_fall = true) noexcept;
   /// Reports a new address for a server that is not In. Its ejection time ends, but earlier checks
   /// no longer count.
   void on_moved(base::SteadyTime now) noexcept;

@@ -3,6 +3,7 @@
 #include <array>
 #include <string>
 
+#include "core/base/check.h"
 #include "core/call/server_errors.h"
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/request_parser.h"
@@ -85,6 +86,7 @@ bool log_key(const PoolSnapshot& pool, backend::DeleteLog& log, const DeleteReco
 
 void CopyDeleter::send(std::uint32_t place, const DeleteRecord& record, call::Origin origin,
                        const Done& done) const {
+  KVF_CHECK(backend::holds_cache(snapshot_->options));
   const bool is_stand_in = place == placement::kNoServer;
   origin = {.started = context_.loop.now(), .client = origin.client, .client_fd = origin.client_fd};
   origin.is_delete = true;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/check.h"
+
 namespace kvferry::pool {
 
 using backend::KeyAccess;
@@ -56,7 +58,11 @@ placement::Placement::Absent absent_rule(const backend::PoolOptions& pool) {
 
 backend::ServerWatch::Rules diverting_watch_rules(const backend::PoolOptions& pool) {
   const bool has_interval = pool.check_interval.count() != 0;
-  const base::Millis interval = has_interval ? pool.check_interval : kDivertingCheckInterval;
+  base::Millis interval = has_interval ? pool.check_interval : kDivertingCheckInterval;
+  if (pool.restart_wait.count() != 0) {
+    interval = std::min(interval,
+                        std::max(pool.restart_wait / kChecksPerRestartWait, kAbsentCheckInterval));
+  }
   return {.interval = interval,
           .out = base::Millis(0),
           .hold = pool.return_hold,
@@ -65,10 +71,18 @@ backend::ServerWatch::Rules diverting_watch_rules(const backend::PoolOptions& po
           .out_interval = std::min(interval, kAbsentCheckInterval)};
 }
 
-base::Millis settle_time(const backend::PoolOptions& pool) {
+bool may_be_diverted(const backend::PoolOptions& pool, base::Nanos outage) {
+  // The check that is nearest to the end of `restart_wait` decides.
+  return outage + diverting_watch_rules(pool).interval / 2 >= pool.restart_wait;
+}
+
+base::Millis settle_time(const backend::PoolOptions& pool, base::Nanos outage) {
   const backend::ServerWatch::Rules rules = diverting_watch_rules(pool);
-  const base::Millis replay(pool.delete_log.bytes_max * 1000 / kReplayBytesPerSecondMin);
-  return 2 * (pool.check_timeout + rules.rise * rules.out_interval + replay);
+  const base::Millis full_replay(pool.delete_log.bytes_max * 1000 / kReplayBytesPerSecondMin);
+  const base::Millis diverted = std::chrono::ceil<base::Millis>(outage) - pool.restart_wait;
+  // A check that began before the return may time out. The next ones get twice their time.
+  return pool.check_timeout + 2 * rules.rise * rules.out_interval +
+         std::clamp(diverted / kReplaySpeedupMin, base::Millis(0), full_replay);
 }
 
 KeyTreatment Diversion::treat(std::string_view key, KeyAccess access) const {
@@ -100,6 +114,7 @@ bool Diversion::is_plain(std::string_view key) const {
 std::shared_ptr<const Diversion> Settling::follow(const backend::PoolOptions& pool,
                                                   std::span<const Server> servers,
                                                   const Place& place, base::SteadyTime now) {
+  KVF_CHECK(backend::holds_cache(pool));
   auto made = std::make_shared<Diversion>(Diversion{.by_ejection = pool.diversion.by_ejection,
                                                     .by_failover = pool.diversion.by_failover});
   std::vector<bool> was_absent;
@@ -108,7 +123,8 @@ std::shared_ptr<const Diversion> Settling::follow(const backend::PoolOptions& po
   for (const Server& server : servers) {
     History history = before[server.id];
     if (std::exchange(history.is_absent, server.is_absent) && !server.is_absent) {
-      history.settles_at = now + settle_time(pool);
+      history.settles_at =
+          std::max(history.settles_at, now + settle_time(pool, now - server.well_at));
     }
     histories_[server.id] = history;
     const base::SteadyTime until = std::max(history.settles_at, server.doubted_until);

@@ -8,8 +8,11 @@
 //   is settling      is a miss          is sent, and deleted everywhere      fails
 //                                       else where a proxy may look for it
 //
-// A server's keys settle for settle_time() after its return. By then every other proxy has noticed
-// the return too, and has replayed its deletes.
+// No proxy diverts the keys of a server that has failed for less than `restart_wait`. Each proxy
+// checks the server several times in that span, and so knows whether another may have done so.
+//
+// A server's keys then settle for settle_time() after its return. By then every other proxy has
+// noticed the return too, and has replayed its deletes.
 //
 // Settling follows the servers over time, on the control thread, and a Diversion is its immutable
 // result for the workers. Neither does any I/O, and diversion_sim_test.cc drives both.
@@ -39,8 +42,13 @@ namespace kvferry::pool {
 inline constexpr base::Millis kAbsentCheckInterval{250};
 /// The time between two checks of a server in use, unless the pool has a `check_interval`.
 inline constexpr base::Millis kDivertingCheckInterval{1000};
+/// A server in use is checked at least this often within `restart_wait`, down to
+/// kAbsentCheckInterval.
+inline constexpr int kChecksPerRestartWait = 4;
+/// A proxy replays keys at least this many times as fast as it logs them.
+inline constexpr int kReplaySpeedupMin = 2;
 /// The slowest replay that settle_time() allows for.
-inline constexpr std::uint64_t kReplayBytesPerSecondMin = std::uint64_t{8} << 20;
+inline constexpr std::uint64_t kReplayBytesPerSecondMin = std::uint64_t{4} << 20;
 
 /// Returns where the keys of an ejected server go. Under these rules `rehash` moves no key between
 /// servers that are up, because a proxy that has not noticed the failure would go on writing it.
@@ -48,8 +56,12 @@ placement::Placement::Absent absent_rule(const backend::PoolOptions& pool);
 /// Returns the health checks of a pool that diverts keys. They ignore `server_retry_timeout`, which
 /// would let the proxies of a fleet take a server back minutes apart.
 backend::ServerWatch::Rules diverting_watch_rules(const backend::PoolOptions& pool);
-/// Returns twice the time in which a proxy notices a server's return and replays a full log.
-base::Millis settle_time(const backend::PoolOptions& pool);
+/// Returns whether another proxy may be diverting a server that has failed a check, and has passed
+/// none for `outage`.
+bool may_be_diverted(const backend::PoolOptions& pool, base::Nanos outage);
+/// Returns the time in which a proxy notices a server's return and replays what it can have logged
+/// during `outage`.
+base::Millis settle_time(const backend::PoolOptions& pool, base::Nanos outage);
 
 struct KeyTreatment {
   enum class Action : std::uint8_t {
@@ -96,6 +108,7 @@ class Settling {
     bool is_absent = false;
     /// Until then it counts as just returned, because other proxies may have ejected it.
     base::SteadyTime doubted_until{};
+    base::SteadyTime well_at{};  // Before its latest outage, or the epoch if that is unknown.
   };
   /// Returns the placement without the marked servers.
   using Place = std::function<Diversion::PlacementPtr(const std::vector<bool>& is_absent)>;

@@ -232,10 +232,10 @@ DivertedKeys::DivertedKeys(const PoolContext& context,
   sweep_.follow();
 }
 
-/// A failover route diverts nothing for the pool's own clients.
+/// A failover route diverts nothing for the pool's own clients, or for other routes.
 bool DivertedKeys::applies_to(const Call& call) const {
   const Diversion* const diversion = deleter_.snapshot()->diversion.get();
-  return diversion != nullptr && (diversion->by_ejection || call.origin.is_routed);
+  return diversion != nullptr && (diversion->by_ejection || call.origin.may_be_diverted);
 }
 
 void DivertedKeys::refuse(Call& call, std::string_view reason) const {
@@ -252,8 +252,10 @@ std::optional<DivertedKeys::Treatments> DivertedKeys::admit(Call& call, const Ke
   bool is_refused = false;
   bool fails_over = false;
   for (const KeyUse& use : uses.keys) {
-    const KeyTreatment& made =
-        treatments.emplace_back(pool.diversion->treat(use.record.key, use.access));
+    KeyTreatment& made = treatments.emplace_back(pool.diversion->treat(use.record.key, use.access));
+    if (made.is_settling && !pool.diversion->by_ejection && pool.health[made.server]->is_down()) {
+      made = {.action = KeyAction::FailOver};  // The next snapshot will have the server as absent.
+    }
     is_refused = is_refused || made.action == KeyAction::Refuse ||
                  (made.action != KeyAction::Send && made.is_settling && !may_miss);
     fails_over = fails_over || made.action == KeyAction::FailOver;

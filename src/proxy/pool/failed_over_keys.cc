@@ -22,6 +22,8 @@ void FailedOverKeys::add(const PoolSnapshot& owner, const backend::KeyUse& use,
   if (server == placement::kNoServer) {
     return;
   }
+  const backend::BackendHealth& health = *owner.health[server];
+  is_owner_awaited_ = is_owner_awaited_ || (health.is_awaited() && health.has_answered());
   Key& key = keys_.emplace_back(Key{.missed = owner.delete_logs[server],
                                     .leftovers = owner.leftovers[server].in_stand_ins,
                                     .limit = backend::log_limit_of(owner.options)});
@@ -44,7 +46,7 @@ void FailedOverKeys::add(const PoolSnapshot& owner, const backend::KeyUse& use,
 }
 
 bool FailedOverKeys::reserve() const {
-  return std::ranges::all_of(keys_, [](const Key& key) {
+  return !is_owner_awaited_ && std::ranges::all_of(keys_, [](const Key& key) {
     const bool has_room = !key.limit.refuses ||
                           key.missed->figures().bytes + key.record.size() <= key.limit.bytes_max;
     return has_room && !key.record.empty() &&

@@ -25,7 +25,8 @@ class FailedOverKeys {
   void add(const PoolSnapshot& owner, const backend::KeyUse& use, std::string_view name,
            std::span<const std::string> other_names);
 
-  /// Precedes the write. Returns false if there is no room, and the write must not be sent.
+  /// Precedes the write. Returns false if the write must not be sent, because there is no room or
+  /// an owner's outage is still shorter than `restart_wait`.
   bool reserve() const;
   /// Follows its acknowledgement.
   void commit() const;
@@ -40,6 +41,7 @@ class FailedOverKeys {
   };
 
   std::vector<Key> keys_;
+  bool is_owner_awaited_ = false;
 };
 
 }  // namespace kvferry::pool

@@ -55,12 +55,12 @@ struct PoolSnapshot {
   std::vector<std::uint32_t> spares;  // The indexes of a cluster's primaries without slots.
   /// Selects a shard.
   std::shared_ptr<const placement::Placement> placement;
-  /// The placement while no server is ejected. It is null unless the pool has a `delete_log`, and
-  /// equals `placement` if `diversion` looks after the homes of keys.
+  /// The placement while no server is ejected. It is null unless the pool has a `delete_log` and a
+  /// fixed list of servers. It equals `placement` if `diversion` looks after the homes of keys.
   std::shared_ptr<const placement::Placement> home_placement;
   /// Null unless options.diversion is on, and a server is absent or has just returned.
   std::shared_ptr<const Diversion> diversion;
-  /// The deletes that each shard has missed. Empty without a `delete_log` or options.diversion.
+  /// The deletes that each shard has missed. Empty without a `delete_log`.
   std::vector<std::shared_ptr<backend::DeleteLog>> delete_logs;
   /// The keys that diverted writes have left behind (leftover_sweep.h).
   struct Leftovers {

@@ -120,6 +120,7 @@ Call& Context::make_call(std::uint32_t index) {
   Call& call = calls_.acquire_child(origin_, *this);
   call.origin.started = handle.sent_at;  // The backend's latency is measured from here.
   call.origin.is_routed = true;
+  call.origin.may_be_diverted = origin_.may_be_diverted || index < diverting_handles_;
   call.owner_index = index;
   call.shared_request = handle.request;
   return call;

@@ -149,6 +149,8 @@ class Context final : public call::ReplySink {
   std::uint32_t inflight() const { return inflight_; }
   /// Keeps the sub-requests of the current request away from the replicas of Redis pools.
   void require_primary() { origin_.needs_primary = true; }
+  /// The handles below `count` have substitutes; see call::Origin::may_be_diverted.
+  void divert_from(std::uint32_t count) { diverting_handles_ = count; }
   int client_fd() const { return origin_.client_fd; }
   const call::Origin& origin() const { return origin_; }
 
@@ -220,6 +222,7 @@ class Context final : public call::ReplySink {
       0;  // Identifies the request, as handling a reply may end it and begin the next.
   request::RedisSession session_;
   std::uint32_t handle_count_;
+  std::uint32_t diverting_handles_ = 0;
   std::uint32_t used_ = 0;  // Handles that are not idle.
   std::uint32_t queued_ = 0;
   std::uint32_t inflight_ = 0;  // Handles that are Active or Arrived.

@@ -19,7 +19,8 @@ namespace {
 constexpr std::uint64_t kFirstOnly = 1;
 
 constexpr std::string_view kNoRoomForKeysError =
-    "UNAVAIL kvferry: no room to remember another key for the absent server; see delete_log_size";
+    "UNAVAIL kvferry: the key cannot leave its absent server now; see restart_wait and "
+    "delete_log_size";
 
 std::uint32_t child_of_try(const RouteRun& run, std::uint32_t number) {
   return run.order.empty() ? number : run.order[number];
@@ -69,6 +70,8 @@ FailoverRoute::FailoverRoute(const RouteSetup& setup, const FailoverOptions& opt
 void FailoverRoute::start(RouteRun& run) {
   saved_failovers_ = std::min(saved_failovers_ + options_.budget, options_.budget_burst);
   run.order.clear();
+  const bool diverts = !setup().is_imitation && !options_.has_same_data;
+  run.context().divert_from(diverts ? run.child_count() - 1 : 0);
   if (run.request().is_redis() && (traits_of(run.request()) & first_only()) != 0) {
     run.mark = kFirstOnly;
   } else if (options_.shuffles) {
@@ -246,6 +249,7 @@ void FailoverRoute::answer_without_good(RouteRun& run) {
 }
 
 void ZoneFailoverRoute::start(RouteRun& run) {
+  run.context().divert_from(setup().is_imitation ? 0 : 1);
   if (has_later_holders() || updates_copies(run)) {
     run.hold(followers_of(run));
   }

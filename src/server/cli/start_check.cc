@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "config/advice/idle_keys.h"
+#include "config/pools/diversion_rules.h"
 #include "config/syntax/secret.h"
 #include "core/base/log.h"
 #include "core/base/memory_budget.h"
@@ -32,6 +33,7 @@
 #include "ring/managed/server_directory.h"
 #include "ring/managed/server_trial.h"
 #include "ring/node/peer_tls.h"
+#include "server/runtime/pools/state_directory.h"
 #include "server/runtime/scripts/script_trial.h"
 #include "server/runtime/stores/flash_tier.h"
 #include "server/runtime/worker/worker_set.h"
@@ -114,9 +116,7 @@ class StartCheck {
     const config::ProcessOptions& process = model_.process;
     for (const config::PoolConfig& pool : model_.pools) {
       check_listeners(pool.listeners, pool.name);
-      if (pool.options.delete_log.is_on()) {
-        check_delete_logs(pool);
-      }
+      check_delete_logs(pool);
       if (pool.durable.is_on()) {
         check_durable(pool);
       }
@@ -304,11 +304,22 @@ class StartCheck {
   }
 
   void check_delete_logs(const config::PoolConfig& pool) {
-    for (const placement::ServerOptions& server : pool.options.servers) {
-      const auto checked =
-          backend::DeleteLog::check(backend::delete_log_path(pool.options, server));
+    const KeyPlace place{"delete_log", pool.where, pool.name};
+    backend::PoolOptions options = pool.options;
+    options.diversion = config::diversion_of(model_, pool);
+    if (const auto settled = runtime::settle_delete_log(options); pool.has_servers() && !settled) {
+      settled.error().code() == base::ErrorCode::NotFound
+          ? add(Severity::Error, "E-missing", place, settled.error().text())
+          : predict_failure(place, settled.error().text());
+      return;
+    }
+    if (!options.delete_log.is_on()) {
+      return;
+    }
+    for (const placement::ServerOptions& server : options.servers) {
+      const auto checked = backend::DeleteLog::check(backend::delete_log_path(options, server));
       if (!checked) {
-        predict_failure({"delete_log", pool.where, pool.name}, checked.error().text());
+        predict_failure(place, checked.error().text());
         return;  // The other servers most likely have the same problem.
       }
     }

@@ -181,8 +181,43 @@ def test_growing_from_four_to_five_servers_fails_no_request_and_moves_few_keys(s
     with site.load():
         site.publish(HOSTS[:4])
         site.wait_servers(addresses_of(HOSTS[:4]))
-    assert client.count_hits(KEYS) == len(KEYS), "only the keys of the fifth server had moved"
+    assert client.count_hits(KEYS) == 0, "the others had old values of the fifth server's keys"
     assert HOSTS[4] not in site.admin.request("metrics")[2]
+
+
+@pytest.mark.parametrize("protocol", ["memcache", "redis"])
+def test_a_server_that_comes_back_is_emptied_before_it_gets_keys(site, protocol):
+    site.protocol = protocol
+    site.start_servers(HOSTS[:2])
+    site.publish(HOSTS[1:2])
+    site.start_proxy("dns+cache.test:%d" % PORT)
+    client = site.client()
+    for hosts in HOSTS[1:2], HOSTS[:1], HOSTS[:2]:
+        site.publish(hosts)
+        site.wait_servers(addresses_of(hosts))
+        if hosts == HOSTS[1:2]:
+            client.put(KEYS)
+    assert client.count_hits(KEYS) == 0
+
+
+def test_a_server_that_cannot_be_emptied_serves_nothing_until_it_can(site):
+    def permit(rule):
+        with socket.create_connection((HOSTS[1], PORT)) as direct:
+            direct.sendall(request("SET", KEYS[0], "old") + request("ACL", "SETUSER", "default", rule))
+            assert direct.makefile("rb").read(10) == b"+OK\r\n+OK\r\n"
+    site.protocol = "redis"
+    site.start_servers(HOSTS[:2], redis_options=["--databases", 1])
+    permit("-flushdb")
+    site.publish(HOSTS[:1])
+    site.start_proxy("dns+cache.test:%d" % PORT)
+    site.wait_servers(addresses_of(HOSTS[:1]))
+    site.publish(HOSTS[1:2])
+    site.proxy.wait_log("could not be flushed.*NOPERM", WAIT_SECONDS)
+    client = site.client()
+    wait_for(lambda: client.command("GET", KEYS[0]).startswith(b"-UNAVAIL"), WAIT_SECONDS, "its keys fail")
+    permit("+flushdb")
+    wait_for(lambda: not client.command("GET", KEYS[1]).startswith(b"-"), WAIT_SECONDS, "it serves")
+    assert client.value("GET", KEYS[0]) is None
 
 
 def test_srv_targets_join_with_their_own_ports(site):

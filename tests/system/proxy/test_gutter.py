@@ -15,8 +15,8 @@ def test_redis(kvferry, redis_server, redis_wire, spare):
     """The keys of a dead server are served elsewhere, for a short time, and return with it."""
     servers = [redis_server(), redis_server()]
     other = redis_server()
-    text = pool("main", [server.port for server in servers], protocol="redis", **KEYS)
-    text += pool("spare", [other.port], protocol="redis") if spare == "redis" else STORE
+    text = pool("main", [server.port for server in servers], protocol="redis", cache=True, **KEYS)
+    text += pool("spare", [other.port], protocol="redis", cache=True) if spare == "redis" else STORE
     client = redis_wire(kvferry(text).port("main"))
     names = ["%d:key" % (number * 7919 % 100_000) for number in range(100)]
     for name in names:

@@ -1,15 +1,18 @@
 """A server that returns with its old data serves no value that any proxy has replaced meanwhile."""
 
 import contextlib
+import os
+import re
 import socket
+import subprocess
 import threading
 
 import pytest
 
 from support.admin_port import AdminPort
-from support.kvferry import Kvferry, pool, run, store
+from support.kvferry import Kvferry, pool, program, run, store
 from support.ports import free_port
-from support.process import IS_SANITIZED, wait_for
+from support.process import IS_SANITIZED, wait_for, wait_idle
 from support.redis import RedisWire, request
 from support.wire import Wire, storage
 
@@ -96,6 +99,7 @@ class Site:
 
     def __init__(self, folder, io: str, cleanup, protocol: str, start_server):
         self.folder, self.io, self.cleanup, self.protocol = folder, io, cleanup, protocol
+        self.kind = {"protocol": protocol, **({"cache": True} if protocol == "redis" else {})}
         self.servers = [start_server(), start_server()]
         self.cable = Cable(self.servers[0])
         cleanup.add(self.cable.cut)
@@ -110,12 +114,13 @@ class Site:
     def pool(self, **keys) -> str:
         servers = [self.cable.address + ":1 owner", self.servers[1].address + ":1 other"]
         spare = store("spare") if "gutter" in keys else ""
-        return pool("main", servers, protocol=self.protocol, **{**QUICK, **keys}) + spare
+        return pool("main", servers, **{**self.kind, **QUICK, **keys}) + spare
 
-    def start(self, config: str, listener: str = "main", settings: str = "") -> Client:
+    def start(self, config: str, listener: str = "main", settings: str = "", folder=None) -> Client:
         self._starts += 1
-        folder = self.folder / ("proxy%d" % self._starts)
-        folder.mkdir()
+        folder = folder or self.folder / ("proxy%d" % self._starts)
+        folder.mkdir(exist_ok=True)
+        (folder / "kvferry.log").unlink(missing_ok=True)
         proxy = Kvferry(folder, "kvferry:\n  workers: 2\n" + settings + config, self.io)
         self.proxies.append(proxy)
         self.cleanup.add(lambda: proxy in self.proxies and proxy.stop())
@@ -267,19 +272,20 @@ def test_a_write_that_has_failed_on_the_owner_is_remembered(make_site):
     wait_settled([client], site.own_keys[1], {site.own_keys[0]: "new"})
 
 
-@pytest.mark.parametrize("event", ["reload", "kill"])
-def test_the_keys_outlast_a_reload_and_with_a_delete_log_a_kill(make_site, tmp_path, event):
+@pytest.mark.parametrize("event", ["reload", "stop", "kill"])
+def test_the_keys_outlast_the_proxy_by_default(make_site, event):
     site = make_site("memcache")
-    config = site.pool(on_down="next", **({"delete_log": tmp_path / "deletes"} if event == "kill" else {}))
+    config = site.pool(on_down="next")
     client = site.start(config)
     untouched, *written = site.own_keys
     site.eject()
     for key in written:
         client.insist(key, "first")
-    if event == "kill":
-        site.proxies.pop().process.kill()
+    if event != "reload":
+        proxy = site.proxies.pop()
+        (proxy.stop if event == "stop" else proxy.process.kill)()
+        client = site.start(config, folder=proxy.folder)
         site.cable.mend()
-        client = site.start(config)
     else:
         site.proxies[0].reload("kvferry:\n  workers: 2\n" + site.pool(on_down="next", timeout="59s"))
         site.wait_log("configuration applied", 2)
@@ -290,9 +296,8 @@ def test_the_keys_outlast_a_reload_and_with_a_delete_log_a_kill(make_site, tmp_p
 
 
 @pytest.mark.parametrize("keys", [{"on_down": "next"}, GUTTER], ids=lambda keys: keys["on_down"])
-@pytest.mark.parametrize("has_files", [False, True])
-def test_a_server_that_replaces_an_absent_one_gets_its_deletes(site, tmp_path, keys, has_files):
-    config = site.pool(**keys, **({"delete_log": tmp_path / "deletes"} if has_files else {}))
+def test_a_server_that_replaces_an_absent_one_gets_its_deletes(site, keys):
+    config = site.pool(**keys)
     client = site.start(config)
     untouched, *written = site.own_keys
     site.eject()
@@ -344,8 +349,8 @@ def test_only_a_proxy_that_has_missed_a_write_flushes(site, on_down):
     assert [site.owner.get(key) for key in site.own_keys[:2]] == [None, None if on_down == "keep" else "old"]
 
 
-def failover_site(site, route: str) -> str:
-    pools = "".join(pool(name, [address], protocol=site.protocol, **QUICK)
+def failover_site(site, route: str, **keys) -> str:
+    pools = "".join(pool(name, [address], **{**site.kind, **QUICK, **keys})
                     for name, address in (("main", site.cable.address), ("spare", site.servers[1].address)))
     return "  routes: [{name: front, listen: '127.0.0.1:0', protocol: %s, default: %s}]\n" % (site.protocol, route) + pools
 
@@ -384,6 +389,163 @@ def test_a_failover_remembers_a_watched_transaction_but_no_refused_write(make_si
     wait_for(lambda: site.other.get("spare:" + KEYS[0]) is None, PATIENCE_SECONDS, "the later child has no leftovers")
 
 
+def increment(client: Client, key: str) -> bytes:
+    return client.wire.ask_line(request("INCR", key) if client.is_redis else b"ma %s N0 J1 v\r\n" % key.encode())
+
+
+def counts(client: Client, key: str) -> bool:
+    """Whether a write that needs the old value succeeds."""
+    line = increment(client, key)
+    return bool(client.wire.receive_line()) if line.startswith(b"VA") else line.startswith(b":")
+
+
+@pytest.mark.parametrize("way", ["on_down", "failover"])
+def test_an_outage_shorter_than_restart_wait_fails_diverts_and_hides_nothing(site, way):
+    patient = {"restart_wait": "1h", "fall": 1, **ENDLESS_SETTLING}
+    if way == "on_down":
+        config, listener = site.pool(on_down="next", **patient), "main"
+    else:
+        config, listener = failover_site(site, "{failover: {children: [main, spare]}}", **patient), "front"
+    busy, idle = site.start(config, listener), site.start(config, listener)
+    counter, untouched = site.own_keys[:2]
+    assert busy.delete(counter) and idle.get(untouched) == "old"
+    site.cable.cut()
+    wait_idle(*site.proxies)  # They have seen their connections end, so the next write is not sent.
+    counting = []
+    thread = threading.Thread(target=lambda: counting.append(counts(busy, counter)))
+    thread.start()
+    site.proxies[0].wait_log("backend failed", PATIENCE_SECONDS)
+    site.cable.mend()
+    thread.join()
+    assert counting == [True] and counts(idle, counter) and counts(busy, counter)
+    assert [site.owner.get(counter), site.other.get(counter)] == ["3", None]
+    assert busy.get(untouched) == idle.get(untouched) == "old"
+
+
+def test_requests_wait_for_the_replay_of_a_write_that_a_restart_has_cut_off(make_site):
+    site = make_site("redis")
+    writer = site.start(site.pool(on_down="next", restart_wait="1h"))
+    site.owner.wire.command("CLIENT", "PAUSE", 600_000, "WRITE")
+    writer.wire.send(request("SET", site.own_keys[0], "new"))
+    wait_for(lambda: b"blocked_clients:1" in site.owner.wire.command("INFO", "clients"), PATIENCE_SECONDS, "the SET waits")
+    site.cable.cut()
+    assert writer.wire.receive_reply().startswith(b"-UNAVAIL")
+    site.owner.wire.command("CLIENT", "KILL", "TYPE", "normal")
+    site.owner.wire.command("CLIENT", "UNPAUSE")
+    writer.wire.send(request("GET", site.own_keys[0]) + request("GET", site.own_keys[1]))
+    site.cable.mend()
+    assert [writer.wire.receive_reply() for _ in range(2)] == [b"$-1\r\n", b"$3\r\nold\r\n"]
+
+
+def test_an_outage_longer_than_restart_wait_diverts_the_keys_and_every_proxy_settles(site):
+    busy, idle = [site.start(site.pool(on_down="next", restart_wait="300ms", fall=1000)) for _ in range(2)]
+    untouched, *written = site.own_keys
+    site.cable.cut()
+    for key in written:
+        busy.insist(key, "first")
+    assert {site.other.get(key) for key in written} == {"first"}
+    wait_for(lambda: idle.get(untouched) is None, PATIENCE_SECONDS, "the idle proxy has noticed")
+    site.cable.mend()
+    wait_settled([busy, idle], untouched, dict.fromkeys(written, "first"))
+
+
+def test_only_a_pool_that_diverts_keys_waits_without_a_listener(tmp_path):
+    file = tmp_path / "show.yml"
+    file.write_text("kvferry: {routes: [{listen: '127.0.0.1:1', default: {failover: {children: [first, last]}}}]}\n"
+                    "first: {protocol: memcache, servers: ['127.0.0.1:2']}\n"
+                    "last: {protocol: memcache, servers: ['127.0.0.1:3']}\n")
+    assert re.findall(r"restart_wait: (\w+)", run("config", "show", file).stdout) == ["1s", "0s"]
+
+
+def test_another_route_to_a_failovers_first_pool_does_not_wait_for_its_settling(site):
+    route = ("{split: {child_a: main, child_b: spare, percent: 5, writes_only: true}},"
+             " map: {'s:': {failover: {children: [main, spare]}}}")
+    client = site.start(failover_site(site, route, **ENDLESS_SETTLING), "front")
+    site.cable.cut()
+    site.wait_log("backend does not answer", 1)
+    site.bring_back()
+    wait_for(lambda: client.set("s:key", "back") and site.owner.get("s:key") == "back", PATIENCE_SECONDS, "the worker uses it")
+    assert b"has just returned" in increment(client, "s:counter")
+    assert client.get(KEYS[0]) == "old" and counts(client, "counter")
+
+
+def test_a_first_child_that_has_never_answered_does_not_settle(site):
+    """The proxy starts with keys in its log, and its checks do not take the child out."""
+    site.own_keys = KEYS
+    site.cable.cut()
+    config = failover_site(site, "{failover: {children: [main, spare]}}", server_failure_limit=10**6, fall=1000,
+                           **ENDLESS_SETTLING)
+    site.start(config, "front").insist("earlier", "v")
+    proxy = site.proxies.pop()
+    proxy.stop()
+    client = site.start(config, "front", folder=proxy.folder)
+    assert counts(client, "counter")
+    if client.is_redis:
+        client.wire.ask(request("SET", "k", "v") + request("GET", "k"), b"+OK\r\n$1\r\nv\r\n")
+    else:
+        client.wire.ask(storage("add", "k", b"v") + b"mg k v\r\n", b"STORED\r\nVA 1\r\nv\r\n")
+
+
+def test_a_server_that_starts_just_after_the_proxy_does_not_settle(site):
+    site.own_keys = KEYS
+    site.cable.cut()
+    client = site.start(site.pool(on_down="next", restart_wait="1h", **ENDLESS_SETTLING))
+    site.wait_log("backend has never answered", 1)
+    site.cable.mend()
+    site.wait_log("backend has answered for the first time", 1)
+    assert all(counts(client, key) for key in KEYS)
+
+
+@pytest.mark.parametrize("on_down, restart_wait", [("keep", "1h"), ("next", "1h"), ("next", "0s")])
+def test_with_on_return_flush_a_restarted_redis_serves_nothing_of_its_snapshot(make_site, on_down, restart_wait):
+    site = make_site("redis")
+    site.own_keys = KEYS
+    client = site.start(site.pool(on_down=on_down, on_return="flush", restart_wait=restart_wait, server_retry_timeout="50ms"))
+    assert all(client.set(key, "old") for key in KEYS)
+    own = [key for key in KEYS if site.owner.get(key)]
+    site.owner.wire.command("SAVE")
+    assert all(client.set(key, "new") for key in KEYS)
+    site.cable.cut()
+    site.servers[0].restart()
+    owner = site.connect(site.servers[0].port)
+    wait_for(lambda: owner.get(own[0]) == "old", PATIENCE_SECONDS, "the server has loaded its snapshot")
+    if restart_wait == "0s":
+        site.wait_log("backend ejected", 1)
+    site.cable.mend()
+
+    def serves_again():
+        assert "old" not in {client.get(key) for key in own[1:]}
+        return client.set(own[0], "back") and client.get(own[0]) == "back" and owner.get(own[0]) == "back"
+    wait_for(serves_again, PATIENCE_SECONDS, "the server is used again")
+    assert {owner.get(key) for key in own[1:]} == {None} and site.other.wire.value("DBSIZE") >= len(KEYS) - len(own)
+
+
+def test_the_keys_of_a_discovered_shard_outlast_the_proxy(make_site):
+    site = make_site("redis")
+    config = ("  routes: [{name: front, listen: '127.0.0.1:0', protocol: redis,"
+              " default: {failover: {children: [main, spare]}}}]\n"
+              "main: {protocol: redis, cache: true, restart_wait: 0s, delete_log_size: 64kb,"
+              " groups: [{name: a, servers: ['%s']}]}\n"
+              "spare: {protocol: redis, cache: true, servers: ['%s']}\n" % (site.cable.address, site.servers[1].address))
+    client = site.start(config, "front")
+    site.cable.cut()
+    client.insist(KEYS[0], "first")
+    proxy = site.proxies.pop()
+    proxy.stop()
+    site.cable.mend()
+    wait_settled([site.start(config, "front", folder=proxy.folder)], KEYS[1], {KEYS[0]: "first"})
+
+
+def test_without_a_state_directory_a_pool_that_diverts_keys_needs_a_delete_log(tmp_path):
+    def call(*words, **keys):
+        (tmp_path / "check.yml").write_text(pool("main", [free_port()], **keys))
+        return subprocess.run([program(), *words, "check.yml"], cwd=tmp_path, env={**os.environ, "STATE_DIRECTORY": ""},
+                              capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
+    for done in call("check", on_down="next"), call("-c", on_down="next"):
+        assert done.returncode == 1 and "'delete_log: ./deletes'" in done.stderr
+    assert call("check", on_down="next", delete_log="./deletes").returncode == call("check").returncode == 0
+
+
 def test_a_twemproxy_file_deletes_nothing(make_site):
     site = make_site("memcache")
     client = site.start("main:\n  listen: 127.0.0.1:%d\n  hash: murmur\n  auto_eject_hosts: true\n  server_failure_limit: 1\n"
@@ -419,7 +581,7 @@ def test_a_server_that_requests_found_down_is_checked_until_it_answers(make_site
 
 def test_a_pool_that_cannot_log_in_by_itself_may_not_divert_keys(tmp_path):
     file = tmp_path / "check.yml"
-    file.write_text(pool("main", [free_port()], protocol="redis", auth_mode="passthrough", on_down="next"))
+    file.write_text(pool("main", [free_port()], protocol="redis", cache=True, auth_mode="passthrough", on_down="next"))
     done = run("check", file)
     assert done.returncode != 0 and "write on_down: keep" in done.stdout + done.stderr
 
@@ -443,8 +605,8 @@ def test_many_keys_stay_within_the_limit_and_their_replay_holds_up_no_other_clie
     before_kb = process.rss_kb()
     write(range(2 * count))  # Half of them are the absent server's.
     assert figures()["deletes_missed"] > 0.8 * count and figures()["delete_log_bytes"] <= limit
-    # Two logs hold each key, and the index of each takes at most 22 bytes for it.
-    assert (process.rss_kb() - before_kb) * 1024 < 2 * (limit + 22 * 1.2 * count) + (8 << 20) or IS_SANITIZED
+    # Two logs hold each key on disk, and the index of each takes at most 22 bytes of memory for it.
+    assert (process.rss_kb() - before_kb) * 1024 < 2 * 22 * 1.2 * count + (8 << 20) or IS_SANITIZED
     # The owner answers its checks, but the replay cannot end.
     site.owner.wire.command("CLIENT", "PAUSE", 600_000, "WRITE")
     site.cable.mend()

@@ -215,7 +215,7 @@ def test_a_timeout_withholds_the_server_from_every_pool(proxy, server, wire):
 
 def test_a_read_behind_a_lost_delete_is_not_retried_before_the_replay(proxy, redis_server, redis_wire):
     server = redis_server()
-    proxy.configure([server], protocol="redis", restart_wait="60s", server_failure_limit=1000).start()
+    proxy.configure([server], protocol="redis", cache=True, restart_wait="60s", server_failure_limit=1000).start()
     client, direct = redis_wire(proxy.port, **PATIENT), redis_wire(server.port, **PATIENT)
     client.command("SET", "key", "old")
     direct.command("CLIENT", "PAUSE", 600000, "WRITE")
@@ -294,7 +294,8 @@ def test_a_log_of_format_1_is_replayed(proxy, server):
 @pytest.mark.parametrize("on_down", ["keep", "rehash"])
 def test_redis_deletes_are_replayed_in_their_database(proxy, redis_server, redis_wire, on_down):
     servers = [redis_server("--requirepass", "secret", "--dbfilename", name) for name in ("a.rdb", "b.rdb")]
-    proxy.configure(servers, protocol="redis", redis_auth="secret", db_base=2, databases=2, on_down=on_down).start()
+    proxy.configure(servers, protocol="redis", cache=True, redis_auth="secret", db_base=2, databases=2,
+                    on_down=on_down).start()
 
     def connect(database: int) -> RedisWire:
         client = redis_wire(proxy.port, "secret", **PATIENT)
@@ -324,7 +325,7 @@ def test_redis_deletes_are_replayed_in_their_database(proxy, redis_server, redis
 @pytest.mark.parametrize("rule", ["auto", "flush"])
 def test_redis_is_flushed_only_on_request_and_otherwise_held(proxy, redis_server, redis_wire, rule):
     server = redis_server()
-    proxy.configure([server], protocol="redis", delete_log_size=4096, delete_log_overflow=rule).start()
+    proxy.configure([server], protocol="redis", cache=True, delete_log_size=4096, delete_log_overflow=rule).start()
     client, direct = redis_wire(proxy.port, **PATIENT), redis_wire(server.port, **PATIENT)
     client.command("SET", "kept", "old")
     direct.command("CONFIG", "SET", "min-replicas-to-write", 1)
@@ -342,8 +343,8 @@ def test_redis_is_flushed_only_on_request_and_otherwise_held(proxy, redis_server
 @pytest.mark.parametrize("keys, message", [
     ({"delete_log": "true"}, "must name a directory"),
     ({"distribution": "random"}, "any server may hold a key"),
-    ({"protocol": "redis_cluster"}, "fixed list of servers"),
-    ({"protocol": "redis", "auth_mode": "passthrough"}, "bypass"),
+    ({"protocol": "redis_cluster", "cache": True}, "fixed list of servers"),
+    ({"protocol": "redis", "cache": True, "auth_mode": "passthrough"}, "bypass"),
 ])
 def test_check_refuses_pools_that_cannot_keep_the_promise(tmp_path, keys, message):
     file = tmp_path / "check.yml"

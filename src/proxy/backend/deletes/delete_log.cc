@@ -35,7 +35,7 @@ struct flock lock_range(LockByte byte, short type) {
 
 bool set_lock(int file, LockByte byte, short type, int command = F_OFD_SETLK) {
   struct flock range = lock_range(byte, type);
-  while (file >= 0 && fcntl(file, command, &range) != 0) {
+  while (fcntl(file, command, &range) != 0) {
     if (errno != EINTR) {
       return false;
     }
@@ -66,7 +66,7 @@ base::Error log_file_error(std::string_view verb, const std::string& path, int e
 }
 
 /// Returns 0 or an errno value. The file gets its name last, because without its header it would
-/// count as lost.
+/// count as lost. It is synced only with its first record, because a pool may create thousands.
 int create_log_file(const std::string& path) {
   std::error_code failure;
   std::filesystem::create_directories(std::filesystem::path(path).parent_path(), failure);
@@ -79,11 +79,15 @@ int create_log_file(const std::string& path) {
     return errno;
   }
   int error = base::write_at(file.get(), 0, kDeleteLogHeader);
-  if (error == 0 && (fdatasync(file.get()) != 0 || link(staged.c_str(), path.c_str()) != 0)) {
+  if (error == 0 && link(staged.c_str(), path.c_str()) != 0) {
     error = errno == EEXIST ? 0 : errno;
   }
   unlink(staged.c_str());
-  return error != 0 ? error : base::sync_parent_directory(path);
+  return error;
+}
+
+int sync_log_file(int file, const std::string& path) {
+  return fdatasync(file) != 0 ? errno : base::sync_parent_directory(path);
 }
 
 base::Result<base::Fd> open_existing_log(const std::string& path) {
@@ -159,8 +163,10 @@ DeleteLog::DeleteLog(std::string path, base::Fd file, std::function<void()> on_p
     : path_(std::move(path)), file_(std::move(file)), on_pending_(std::move(on_pending)) {}
 
 DeleteLog::~DeleteLog() {
-  if (needs_sync_ && file_.is_set()) {
-    fdatasync(file_.get());
+  if (is_discovered_ && !has_file_changed() && !has_other_users(file_.get())) {
+    unlink(path_.c_str());
+  } else if (needs_sync_) {
+    sync_log_file(file_.get(), path_);
   }
 }
 
@@ -178,9 +184,13 @@ base::Result<std::shared_ptr<DeleteLog>> DeleteLog::open(const std::string& path
   return log;
 }
 
-std::shared_ptr<DeleteLog> DeleteLog::in_memory(std::function<void()> on_pending) {
-  std::shared_ptr<DeleteLog> log(new DeleteLog({}, base::Fd(), std::move(on_pending)));
-  log->memory_.assign(kDeleteLogHeader.begin(), kDeleteLogHeader.end());
+std::shared_ptr<DeleteLog> DeleteLog::open_discovered(const std::string& path,
+                                                      std::function<void()> on_pending) {
+  std::shared_ptr<DeleteLog> log(new DeleteLog(path, base::Fd(), std::move(on_pending)));
+  log->is_discovered_ = true;
+  if (const auto opened = log->refresh(); !opened) {
+    log->lose(opened.error().text());
+  }
   return log;
 }
 
@@ -203,52 +213,25 @@ bool DeleteLog::has_file_changed() const noexcept {
   return size_of_file(file_.get()) != kEmptyLogBytes;
 }
 
-std::uint64_t DeleteLog::size() const {
-  return file_.is_set() ? size_of_file(file_.get()) : memory_.size();
-}
-
-std::string DeleteLog::read_at(std::uint64_t offset, std::size_t bytes_max) const {
-  if (file_.is_set()) {
-    return read_log_at(file_.get(), offset, bytes_max);
-  }
-  const std::string_view all(memory_.data(), memory_.size());
-  return std::string(all.substr(std::min<std::uint64_t>(offset, all.size()), bytes_max));
-}
-
-int DeleteLog::write_end(std::uint64_t offset, std::string_view bytes, std::uint64_t bytes_max) {
-  if (file_.is_set()) {
-    return base::write_at(file_.get(), offset, bytes);
-  }
-  KVF_CHECK(offset == memory_.size());
-  if (const std::uint64_t wanted = offset + bytes.size(); wanted > memory_.capacity()) {
-    memory_.reserve(std::max(wanted, std::min(2 * offset, bytes_max)));
-  }
-  memory_.insert(memory_.end(), bytes.begin(), bytes.end());
-  return 0;
-}
-
 int DeleteLog::truncate(std::uint64_t size) {
   index_ = RecordIndex();
   read_to_ = 0;
-  if (file_.is_set()) {
-    return ftruncate(file_.get(), static_cast<off_t>(size)) == 0 ? 0 : errno;
-  }
-  memory_ = std::vector<char>(memory_.data(), memory_.data() + size);
-  return 0;
+  return ftruncate(file_.get(), static_cast<off_t>(size)) == 0 ? 0 : errno;
 }
 
 /// The replay of another process may be anywhere in the file, so a shared one gets every record.
 bool DeleteLog::awaits_replay(std::string_view record) const {
   const std::optional<std::uint64_t> offset = index_.find(record);
-  return offset && *offset >= read_to_ && !is_shared_ && read_at(*offset, record.size()) == record;
+  return offset && *offset >= read_to_ && !is_shared_ &&
+         read_log_at(file_.get(), *offset, record.size()) == record;
 }
 
 std::uint64_t DeleteLog::inspect() {
   if (is_loss_unrecorded_) {
     return 0;
   }
-  const std::uint64_t size = this->size();
-  if (size < kEmptyLogBytes || read_at(0, kEmptyLogBytes) != kDeleteLogHeader) {
+  const std::uint64_t size = size_of_file(file_.get());
+  if (size < kEmptyLogBytes || read_log_at(file_.get(), 0, kEmptyLogBytes) != kDeleteLogHeader) {
     if (!loss_) {
       discard(size == 0 ? "it was found marked as lost" : "its header is damaged");
     }
@@ -290,7 +273,7 @@ bool DeleteLog::append(std::string_view records, const LogLimit& limit) {
   counts_.missed += count;
   if (is_full) {
     discard("it has reached delete_log_size");
-  } else if (const int error = size == 0 ? 0 : write_end(size, fresh, limit.bytes_max);
+  } else if (const int error = size == 0 ? 0 : base::write_at(file_.get(), size, fresh);
              error != 0) {
     discard("a write has failed: " + std::generic_category().message(error));
   } else if (size != 0) {
@@ -310,7 +293,7 @@ void DeleteLog::inherit(const DeleteLog& other) {
   std::string records;
   {
     const Guard guard(other);
-    records = other.read_at(kEmptyLogBytes, other.size());
+    records = read_log_at(other.file_.get(), kEmptyLogBytes, size_of_file(other.file_.get()));
   }
   const ParsedDeletes parsed = parse_deletes(records);
   if (other.loss() || parsed.size_bytes != records.size() ||
@@ -322,13 +305,16 @@ void DeleteLog::inherit(const DeleteLog& other) {
 }
 
 base::Result<void> DeleteLog::refresh() {
-  if (!file_.is_set()) {
-    return {};
-  }
-  if (needs_sync_.exchange(false) && fdatasync(file_.get()) != 0) {
-    lose("a sync has failed: " + std::generic_category().message(errno));
+  const bool must_sync = needs_sync_.exchange(false) && file_.is_set();
+  // follow_path() deals with a directory that was removed.
+  if (const int error = must_sync ? sync_log_file(file_.get(), path_) : 0;
+      error != 0 && error != ENOENT) {
+    lose("a sync has failed: " + std::generic_category().message(error));
   }
   base::Result<void> followed = is_claimed_ ? base::Result<void>() : follow_path();
+  if (!file_.is_set()) {
+    return followed;
+  }
   const Guard guard(*this);
   const bool is_shared = has_other_users(file_.get());
   inspect();
@@ -344,13 +330,16 @@ base::Result<void> DeleteLog::follow_path() {
       named.st_ino == opened.st_ino && named.st_dev == opened.st_dev) {
     return {};
   }
-  const base::Result<base::Fd> file = open_log_file(path_);
+  base::Result<base::Fd> file = open_log_file(path_);
   if (!file) {
     return file.error();
   }
   const std::scoped_lock threads(mutex_);
-  const bool had_records = !loss_ && size_of_file(file_.get()) > kEmptyLogBytes;
-  if (dup3(file->get(), file_.get(), O_CLOEXEC) < 0) {
+  const bool had_records =
+      file_.is_set() ? !loss_ && size_of_file(file_.get()) > kEmptyLogBytes : counts_.missed != 0;
+  if (!file_.is_set()) {
+    file_ = std::move(file).value();
+  } else if (dup3(file->get(), file_.get(), O_CLOEXEC) < 0) {
     return log_file_error("open", path_, errno);
   }
   is_loss_unrecorded_ = false;
@@ -395,7 +384,7 @@ base::Result<void> DeleteLog::restart() {
   const Guard guard(*this);
   int error = truncate(0);
   if (error == 0) {
-    error = write_end(0, bytes, 0);
+    error = base::write_at(file_.get(), 0, bytes);
   }
   if (error != 0) {
     return log_file_error("write", path_, error);
@@ -416,7 +405,7 @@ std::optional<std::string> DeleteLog::read(std::uint64_t confirmed, std::size_t 
     needs_sync_ = true;
     return std::string();
   }
-  std::string bytes = size > offset ? read_at(offset, bytes_max) : std::string();
+  std::string bytes = size > offset ? read_log_at(file_.get(), offset, bytes_max) : std::string();
   if (bytes.empty()) {
     discard("it cannot be read or emptied");
     return std::nullopt;
@@ -433,7 +422,7 @@ void DeleteLog::count_replayed(std::size_t count) {
 DeleteStats DeleteLog::figures() const {
   const std::scoped_lock threads(mutex_);
   DeleteStats figures = counts_;
-  figures.bytes = std::max(size(), kEmptyLogBytes) - kEmptyLogBytes;
+  figures.bytes = std::max(size_of_file(file_.get()), kEmptyLogBytes) - kEmptyLogBytes;
   figures.is_pending = is_pending();
   return figures;
 }

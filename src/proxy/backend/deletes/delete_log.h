@@ -1,4 +1,4 @@
-// DeleteLog: the keys that must be deleted on one server, in a file or in memory.
+// DeleteLog: the keys that must be deleted on one server, in a file.
 //
 //   empty --append()--> has records --read() reaches the end--> empty
 //   any   --overflow, damage, a failed write--> lost
@@ -20,7 +20,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "core/base/fd.h"
 #include "core/base/result.h"
@@ -49,8 +48,10 @@ class DeleteLog {
   /// append() that makes the log pending, and must not use the log.
   static base::Result<std::shared_ptr<DeleteLog>> open(const std::string& path,
                                                        std::function<void()> on_pending);
-  /// Returns a log without a file, whose path() is empty.
-  static std::shared_ptr<DeleteLog> in_memory(std::function<void()> on_pending);
+  /// Does the same for a server that a pool has discovered, and so cannot refuse. Until refresh()
+  /// can open the file, the log is lost. An empty file is removed with the log.
+  static std::shared_ptr<DeleteLog> open_discovered(const std::string& path,
+                                                    std::function<void()> on_pending);
   /// Predicts the outcome of open(), and changes nothing.
   static base::Result<void> check(const std::string& path);
   DeleteLog(const DeleteLog&) = delete;
@@ -97,10 +98,7 @@ class DeleteLog {
   bool has_file_changed() const noexcept;
 
   // These require a Guard. Their offsets and sizes include the header.
-  std::uint64_t size() const;
-  std::string read_at(std::uint64_t offset, std::size_t bytes_max) const;
-  /// Both return 0 or an errno value.
-  int write_end(std::uint64_t offset, std::string_view bytes, std::uint64_t bytes_max);
+  /// Returns 0 or an errno value.
   int truncate(std::uint64_t size);
   bool awaits_replay(std::string_view record) const;
   /// Updates the members from the file, and returns its size, or 0 if the log is lost.
@@ -110,14 +108,14 @@ class DeleteLog {
   base::Result<void> follow_path();
 
   std::string path_;
-  base::Fd file_;  // Unset in memory. Its number never changes, so using it needs no lock.
+  base::Fd file_;  // Once it is set, its number never changes, so using it needs no lock.
+  bool is_discovered_ = false;
   std::function<void()> on_pending_;
   std::atomic<bool> is_pending_{false};
   std::atomic<bool> is_shared_{false};
   std::atomic<bool> needs_sync_{false};
   std::atomic<bool> is_claimed_{false};
   mutable std::mutex mutex_;  // Guards the file's content and the members below.
-  std::vector<char> memory_;  // The content, if there is no file.
   RecordIndex index_;
   std::uint64_t read_to_ = 0;  // The present replay may have deleted the keys before this offset.
   std::optional<std::string> loss_;

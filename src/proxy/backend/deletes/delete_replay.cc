@@ -145,8 +145,7 @@ void DeleteReplay::on_deleted(Replies replies) {
 
 void DeleteReplay::on_refused(std::string_view reply) {
   // Give the log up, because one forbidden key would otherwise block the rest of it for ever.
-  // Without a file that an operator could remove, only a flush would end the loss.
-  if (reply.starts_with("-NOPERM") && (setup_.flush || !log_.path().empty())) {
+  if (reply.starts_with("-NOPERM")) {
     end_as_lost("the server does not permit one of its deletes");
   } else {
     end(base::Error(base::ErrorCode::Refused, "the server has answered " + reply_word(reply)));

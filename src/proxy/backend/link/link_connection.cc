@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "core/base/check.h"
 #include "core/net/name_gate.h"
@@ -17,6 +18,9 @@ namespace {
 
 constexpr std::string_view kRedisQuestion = "*1\r\n$4\r\nPING\r\n";
 constexpr std::string_view kMemcacheQuestion = "version\r\n";
+constexpr std::string_view kRunQuestion = "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n";
+/// The `run_id` is sought in this much of the reply.
+constexpr std::size_t kRunInfoBytesMax = std::size_t{16} << 10;
 /// A connection whose data stays unacknowledged for the pool's `timeout` is closed, but never
 /// sooner than this.
 constexpr base::Millis kConfirmMin{1000};
@@ -78,7 +82,9 @@ std::optional<FailureKind> LinkConnection::prepare() {
   }
   if (state_.dialer.backoff().is_failing()) {
     // After a failure, the link reconnects whether or not a request waits for it.
-    const bool may_wait = state_.host.awaits_return() && refusal_ != GreetingRefusal::NotInSync;
+    // No call overtakes those that still wait.
+    const bool may_wait = (state_.host.awaits_return() || !state_.calls.empty()) &&
+                          refusal_ != GreetingRefusal::NotInSync;
     return may_wait ? std::nullopt : std::optional(FailureKind::Down);
   }
   if (!state_.dialer.has_socket()) {
@@ -146,6 +152,9 @@ void LinkConnection::greet() {
   ask(greeting.bytes());
   if (checks_login_ && greeting.empty()) {
     add_step(Greeting::Step::MemcachedCheck, kLoginCheck);
+  }
+  if (state_.is_redis() && state_.host.options().on_return == OnReturn::Flush) {
+    add_step(Greeting::Step::Run, kRunQuestion);
   }
   if (state_.is_redis() && state_.host.awaits_return()) {
     // A server that has just started may still be loading its data.
@@ -244,13 +253,16 @@ void LinkConnection::on_connected() {
 }
 
 void LinkConnection::on_up() {
-  // If the server has missed a delete while the link was connecting, fail the waiting calls,
-  // because a read could return the deleted value.
+  // If the server has missed a delete, a read could return the deleted value. The calls fail,
+  // unless they wait for a server whose keys would otherwise be diverted.
   for (const Call* call = state_.host.is_withheld() ? state_.calls.front() : nullptr;
        call != nullptr; call = call->next_at_target) {
     if (!passes_withheld(*call)) {
       state_.dialer.backoff().on_success();
-      fail(Failure{.kind = FailureKind::Draining, .detail = kWithheld.detail});
+      const bool may_wait = state_.host.options().diversion.is_on() && state_.host.awaits_return();
+      fail(Failure{.kind = may_wait ? FailureKind::Down : FailureKind::Draining,
+                   .detail = kWithheld.detail,
+                   .is_of_request = true});
       return;
     }
   }
@@ -307,9 +319,24 @@ void LinkConnection::take_greeting_reply(const ReplyChunk& chunk, std::string_vi
       state_.host.on_version_told(!memcache::is_error(chunk.code));
     }
   }
-  if (chunk.is_last && ++step_ == step_count_) {
+  if (step() == Greeting::Step::Run && !admits_run(chunk, bytes)) {
+    if (!state_.dialer.backoff().is_failing()) {
+      state_.host.on_link_lost();  // The calls wait for the flush as they do for a restart.
+    }
+    Failure failure = handshake_failure(GreetingRefusal::NotReady, {});
+    failure.is_of_request = true;
+    fail(failure);
+  } else if (chunk.is_last && ++step_ == step_count_) {
     on_up();
   }
+}
+
+bool LinkConnection::admits_run(const ReplyChunk& chunk, std::string_view bytes) {
+  if (chunk.is_first) {
+    run_info_.clear();
+  }
+  run_info_ += bytes.substr(0, kRunInfoBytesMax - run_info_.size());
+  return !chunk.is_last || state_.host.admits_run(std::exchange(run_info_, {}));
 }
 
 void LinkConnection::on_sign_of_life() {

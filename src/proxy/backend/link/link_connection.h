@@ -18,6 +18,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "core/protocol/memcache/reply_parser.h"
@@ -110,12 +111,14 @@ class LinkConnection : public DialerOwner, public call::ReplySource {
   void add_step(Greeting::Step step, std::string_view question);
   void guard_against_login(std::string_view request);
   void ask(std::string_view bytes);
+  bool admits_run(const memcache::ReplyChunk& chunk, std::string_view bytes);
   void on_up();
   void send_held();
   void on_sign_of_life();
   /// Whether the connection worked, or lasted so long that reconnecting at once cannot spin.
   bool has_lasted() const;
 
+  std::string run_info_;  // What has arrived of the reply to Greeting::Step::Run.
   Proof proof_ = Proof::Given;
   bool checks_login_ = false;  // Each connection to memcached begins with kLoginCheck.
   std::uint8_t step_count_ = 0;

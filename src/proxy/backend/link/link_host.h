@@ -48,6 +48,8 @@ class LinkHost {
   virtual const Greeting& greeting() const = 0;
   /// Reports whether the server has accepted the RESP version that the greeting asks for.
   virtual void on_version_told(bool /*has_version*/) {}
+  /// Whether the server may get requests, given its reply to Greeting::Step::Run.
+  virtual bool admits_run(std::string_view /*info*/) { return true; }
   /// Reports the first reply on a new connection, or the first one after timeouts.
   virtual void on_link_proven() = 0;
   /// Reports the end of a connection that had worked, even if no call was affected.

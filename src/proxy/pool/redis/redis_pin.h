@@ -99,6 +99,7 @@ class RedisPin final : public call::RedisPin,
   bool wants_reconnect() const override { return false; }
   const backend::Greeting& greeting() const override { return lane_.greeting(); }
   void on_version_told(bool has_version) override { lane_.on_version_told(has_version); }
+  bool admits_run(std::string_view info) override { return lane_.admits_run(info); }
   void on_link_proven() override;
   void on_link_failed(const backend::Failure& failure) override;
   void on_error_reply(call::Call& call, std::string_view error) override;

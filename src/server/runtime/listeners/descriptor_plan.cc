@@ -38,7 +38,7 @@ std::size_t needed_descriptors(const Configuration& configuration, std::size_t w
     const std::size_t servers = expected_servers(pool.options);
     const bool diverts = config::diversion_of(configuration.model, pool).is_on();
     // A server has one log and its replay, and with diversion two logs of leftovers.
-    files += pool.options.delete_log.is_on() ? (diverts ? 4 : 2) * servers : 0;
+    files += diverts || pool.options.delete_log.is_on() ? (diverts ? 4 : 2) * servers : 0;
     per_worker += pool.listeners.size() + servers * pool.options.server_connections;
     const bool has_replicas =
         pool.has_topology() && pool.options.topology.kind != backend::TopologyKind::Dns;

@@ -6,21 +6,14 @@
 #include <span>
 #include <utility>
 
+#include "core/base/check.h"
 #include "proxy/placement/hash_crc.h"
 
 namespace kvferry::runtime {
-namespace {
 
-/// The addresses of a `dns+` entry may share its name as their host.
-std::string address_of_entry(const placement::ServerOptions& server) {
-  return server.discovery == placement::Discovery::Addresses ? server.label : std::string();
-}
-
-}  // namespace
-
-base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open_log(const std::string& name,
-                                                                       bool is_file) {
-  if (std::shared_ptr<backend::DeleteLog> log = logs_[name].lock()) {
+base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open_log(const std::string& path,
+                                                                       bool is_discovered) {
+  if (std::shared_ptr<backend::DeleteLog> log = logs_[path].lock()) {
     return log;
   }
   if (logs_.size() > 2 * logs_in_use_) {
@@ -29,10 +22,10 @@ base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open_log(const std
   }
   const auto on_pending = [this, &loop = loop_] { loop.post([this] { wake_keepers(); }); };
   base::Result<std::shared_ptr<backend::DeleteLog>> opened =
-      is_file ? backend::DeleteLog::open(name, on_pending)
-              : backend::DeleteLog::in_memory(on_pending);
+      is_discovered ? backend::DeleteLog::open_discovered(path, on_pending)
+                    : backend::DeleteLog::open(path, on_pending);
   if (opened) {
-    logs_[name] = *opened;
+    logs_[path] = *opened;
   }
   return opened;
 }
@@ -40,12 +33,16 @@ base::Result<std::shared_ptr<backend::DeleteLog>> DeleteLogs::open_log(const std
 base::Result<ServerLogs> DeleteLogs::open(const backend::PoolOptions& pool,
                                           const placement::ServerOptions& server,
                                           const std::string& shard) {
-  const bool is_file = pool.delete_log.is_on();
-  // No path contains a NUL, so the name of a log in memory is never that of a file.
-  const std::string name =
-      is_file         ? backend::delete_log_path(pool, server)
-      : shard.empty() ? '\0' + backend::delete_log_path(pool, server) + address_of_entry(server)
-                      : fmt::format("{}{} {}", '\0', pool.name, shard);
+  KVF_CHECK(pool.delete_log.is_on() && backend::holds_cache(pool));
+  const bool is_discovered = pool.topology.kind != backend::TopologyKind::Fixed;
+  placement::ServerOptions owner = server;
+  if (!shard.empty()) {
+    owner.host = pool.name + "-" + shard;  // The log passes from one primary to the next.
+    owner.port = 0;
+  } else if (server.discovery == placement::Discovery::Addresses) {
+    owner.host = server.label;  // The addresses of a `dns+` entry may share its name as their host.
+  }
+  const std::string name = backend::delete_log_path(pool, owner);
   // Whether a copy is a leftover depends on the placement, so pools do not share these logs.
   const std::string own = fmt::format("{}.{:08x}", name, placement::hash_crc32a(pool.name));
   ServerLogs logs;
@@ -53,7 +50,7 @@ base::Result<ServerLogs> DeleteLogs::open(const backend::PoolOptions& pool,
                              std::pair(&logs.leftovers.of_others, own + ".guests"),
                              std::pair(&logs.leftovers.in_stand_ins, own + ".away")};
   for (const auto& [log, log_name] : std::span(wanted).first(pool.diversion.is_on() ? 3 : 1)) {
-    auto opened = open_log(log_name, is_file);
+    auto opened = open_log(log_name, is_discovered);
     if (!opened) {
       return std::move(opened).error();
     }
@@ -105,7 +102,7 @@ void DeleteKeeper::inherit() {
 bool DeleteKeeper::may_flush() const {
   const backend::PoolOptions& options = setup_.options;
   if (options.delete_log.overflow == backend::OnOverflow::Auto) {
-    return (options.protocol != backend::Protocol::Redis && options.delete_log.is_on()) ||
+    return options.protocol != backend::Protocol::Redis ||
            options.on_return == backend::OnReturn::Flush;
   }
   return options.delete_log.overflow == backend::OnOverflow::Flush;
@@ -218,12 +215,11 @@ void DeleteKeeper::report_loss() {
 
 void DeleteKeeper::report(base::LogLevel level, std::string_view what, std::string_view field,
                           std::string_view value) const {
-  setup_.context.log.write(
-      level, "pool", what,
-      {{"pool", setup_.options.name},
-       {"backend", setup_.server.label},
-       {"file", log_->path().empty() ? std::string_view("none") : log_->path()},
-       {field, value}});
+  setup_.context.log.write(level, "pool", what,
+                           {{"pool", setup_.options.name},
+                            {"backend", setup_.server.label},
+                            {"file", log_->path()},
+                            {field, value}});
 }
 
 }  // namespace kvferry::runtime

@@ -41,7 +41,8 @@ class DeleteLogs {
   void remove(DeleteKeeper& keeper) { keepers_.erase(&keeper); }
 
  private:
-  base::Result<std::shared_ptr<backend::DeleteLog>> open_log(const std::string& name, bool is_file);
+  base::Result<std::shared_ptr<backend::DeleteLog>> open_log(const std::string& path,
+                                                             bool is_discovered);
   void wake_keepers() const;
 
   net::Loop& loop_;

@@ -244,9 +244,12 @@ void PoolKeeper::follow_layout(bool is_urgent) {
   auto unclaimed = std::exchange(by_identity_, {});
   by_label_.clear();
   std::vector<ServerKeeper*> added;
+  bool has_same_weights = true;
   for (placement::ServerOptions& server :
        with_credentials(servers_of(*layouts_->layout(), options_), options_)) {
     if (const auto found = unclaimed.extract(identity_of(server))) {
+      has_same_weights =
+          has_same_weights && before[found.mapped()]->server().weight == server.weight;
       before[found.mapped()]->update(std::move(server));
       add_server(std::move(before[found.mapped()]));
     } else {
@@ -260,7 +263,10 @@ void PoolKeeper::follow_layout(bool is_urgent) {
   }
   // This precedes the end of the old primaries, which hold the logs of their shards.
   const base::Result<void> opened = open_logs();
-  KVF_CHECK(opened.has_value());  // A pool whose servers change has its logs in memory.
+  KVF_CHECK(opened.has_value());  // The logs of discovered servers always open.
+  if (!before.empty()) {
+    flush_gainers(added, unclaimed.empty() && has_same_weights);
+  }
   before.clear();
   is_snapshot_stale_ = true;
   for (ServerKeeper* const server : added) {
@@ -270,6 +276,27 @@ void PoolKeeper::follow_layout(bool is_urgent) {
     context_.publish();
   } else {
     context_.publish_soon();
+  }
+}
+
+/// When DNS changes a cache's servers, those that gain keys may still hold values of these keys
+/// from before, which have since been replaced elsewhere.
+void PoolKeeper::flush_gainers(const std::vector<ServerKeeper*>& added, bool has_only_grown) {
+  using Kind = placement::DistributionKind;
+  const Kind kind = options_.placement.distribution;
+  if (options_.topology.kind != backend::TopologyKind::Dns || !backend::holds_cache(options_) ||
+      kind == Kind::Random || (added.empty() && has_only_grown)) {
+    return;
+  }
+  const bool has_one_weight = std::ranges::all_of(servers_, [this](const auto& server) {
+    return server->server().weight == servers_.front()->server().weight;
+  });
+  const bool do_others_gain =
+      !has_only_grown || (kind != Kind::Rendezvous && (kind != Kind::Ketama || !has_one_weight));
+  for (const auto& server : servers_) {
+    if (do_others_gain || std::ranges::contains(added, server.get())) {
+      server->flush_before_use();
+    }
   }
 }
 
@@ -357,7 +384,8 @@ base::Result<void> PoolKeeper::make_snapshot() const {
     snapshot->options.servers.push_back(server->server());
     snapshot->options.servers.back().generation = demotions_.generation(server->server().label);
     // A server that is taken out gets no address, so it receives no requests but keeps its keys.
-    snapshot->addresses.push_back(server->is_taken_out() ? net::Address() : server->address());
+    snapshot->addresses.push_back(
+        server->is_taken_out() || server->owes_flush() ? net::Address() : server->address());
     snapshot->health.push_back(server->health());
   }
   if (layouts_ != nullptr && layouts_->layout() != nullptr) {
@@ -389,13 +417,13 @@ base::Result<void> PoolKeeper::make_snapshot() const {
 }
 
 base::Result<void> PoolKeeper::add_delete_logs(pool::PoolSnapshot& snapshot) const {
-  if (!options_.delete_log.is_on() && !options_.diversion.is_on()) {
+  if (!options_.delete_log.is_on()) {
     return {};
   }
   for (std::size_t i = 0; i < snapshot.shard_count(); ++i) {
     snapshot.delete_logs.push_back(servers_[i]->delete_log());
   }
-  if (!options_.delete_log.is_on()) {
+  if (layouts_ != nullptr) {
     return {};
   }
   const std::vector<bool> all_live(servers_.size(), true);
@@ -426,7 +454,8 @@ base::Result<void> PoolKeeper::add_diversion(pool::PoolSnapshot& snapshot,
     const bool is_absent = !is_live[i] || (!options_.diversion.by_ejection && server.is_failing());
     states.push_back({.id = name.empty() ? server.server().label : name,
                       .is_absent = has_keys[i] && is_absent,
-                      .doubted_until = has_keys[i] ? server.doubted_until() : base::SteadyTime()});
+                      .doubted_until = has_keys[i] ? server.doubted_until() : base::SteadyTime(),
+                      .well_at = server.well_at()});
     snapshot.leftovers.push_back(server.leftovers());
   }
   snapshot.is_sweep_taken = std::make_shared<std::atomic<bool>>(false);
@@ -452,7 +481,9 @@ base::Result<void> PoolKeeper::add_diversion(pool::PoolSnapshot& snapshot,
 }
 
 const std::shared_ptr<const pool::PoolSnapshot>& PoolKeeper::snapshot() const {
-  if (std::exchange(is_snapshot_stale_, false)) {
+  // The workers keep the old placement while the servers of the new one are flushed.
+  if (is_snapshot_stale_ && std::ranges::none_of(servers_, &ServerKeeper::delays_snapshot)) {
+    is_snapshot_stale_ = false;
     if (auto made = make_snapshot(); !made) {
       context_.log.write(base::LogLevel::Error, "pool",
                          "cannot recompute the key placement; keeping the current one",

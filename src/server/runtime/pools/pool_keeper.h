@@ -108,6 +108,7 @@ class PoolKeeper {
   base::Result<void> open_tls();
   base::Result<void> fill_servers(const PoolKeeper* before, const PoolKeeper* sibling);
   void follow_layout(bool is_urgent);
+  void flush_gainers(const std::vector<ServerKeeper*>& added, bool has_only_grown);
   base::Result<void> make_snapshot() const;
   base::Result<void> open_logs();
   void take_over_outages(const PoolKeeper& before);

@@ -6,6 +6,7 @@
 #include "config/pools/diversion_rules.h"
 #include "config/syntax/secret.h"
 #include "server/runtime/pools/delete_keeper.h"
+#include "server/runtime/pools/state_directory.h"
 
 namespace kvferry::runtime {
 namespace {
@@ -58,6 +59,10 @@ base::Result<PoolSet::Keepers> PoolSet::prepare(const config::Model& model) {
     }
     backend::PoolOptions options = pool.options;
     options.diversion = config::diversion_of(model, pool);
+    if (auto settled = settle_delete_log(options); !settled) {
+      return base::Error(settled.error().code(),
+                         "pool '" + pool.name + "': delete_log: " + settled.error().text());
+    }
     if (auto read = read_pool_secrets(pool, model.process.secret_files, password_files_, options);
         !read) {
       return std::move(read).error();

@@ -256,6 +256,10 @@ void RedisServerInfo::on_info(Server& server, std::string_view reply) {
   const bool is_restarted = !server.run_id.empty() && server.run_id != run_id;
   const bool is_new = server.run_id.empty();
   server.run_id = run_id;
+  if (const std::uint64_t run = backend::run_of(reply);
+      run != 0 && snapshot_->options.on_return == backend::OnReturn::Flush) {
+    snapshot_->health[server.index]->admits_run(run);  // The workers may have no connection yet.
+  }
   server.has_functions = is_new ? !server.has_joined : server.has_functions && !is_restarted;
   if (!version) {
     rest(server);  // The server may refuse INFO, which does not make it unhealthy.

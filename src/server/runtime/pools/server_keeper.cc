@@ -144,8 +144,12 @@ void ServerKeeper::take_over(const ServerKeeper& before) {
   taken_out_at_ = before.taken_out_at_;
   outage_ = before.outage_;
   failed_checks_ = before.failed_checks_;
+  is_suspect_ = before.is_suspect_;
   is_doubted_ = before.is_doubted_ && options_.diversion.is_on();
   doubted_until_ = before.doubted_until_;
+  passed_at_ = before.passed_at_;
+  well_at_ = before.well_at_;
+  debt_ = before.owes_flush() ? Debt::Retry : Debt::None;
 }
 
 void ServerKeeper::start() {
@@ -158,6 +162,7 @@ void ServerKeeper::start() {
   if (deletes_ != nullptr) {
     deletes_->start();
   }
+  pay_debt();
   await_check();
 }
 
@@ -280,18 +285,20 @@ void ServerKeeper::on_moved() {
   // have the new snapshot, and those failures must count in the old object.
   const backend::BackendHealth::Order order = health_->order();
   const bool has_missed_write = health_->has_missed_write();
+  const std::uint64_t run = health_->admitted_run();
   health_ = std::make_shared<backend::BackendHealth>(options_.failure_limit);
+  health_->admit_run(run);
   health_->set_order(order);
   health_->set_missed_write(has_missed_write);
-  awaits_replay_ = false;
+  awaits_flush_ = awaits_replay_ = false;
+  flusher_.reset();
+  pay_debt();
   if (deletes_ != nullptr) {
     deletes_->start_over();
   }
   if (watch_.state() != backend::ServerWatch::State::In) {
     health_->set_down();
-    // A check or a flush that is under way concerns the old address.
-    prober_.reset();
-    flusher_.reset();
+    prober_.reset();  // A check that is under way concerns the old address.
     timer_.cancel();
     watch_.on_moved(context_.loop.now());
     probe();
@@ -305,6 +312,9 @@ void ServerKeeper::on_moved() {
 void ServerKeeper::on_failed(const backend::Failure& failure) {
   if (address_.is_set() && backend::speaks_against_server(options_, failure)) {
     outage_.reason = outage_reason(options_, failure);
+  }
+  if (health_->refused_run() != 0) {
+    flush();
   }
   if (dns_ != nullptr) {
     dns_->refresh();
@@ -345,6 +355,7 @@ void ServerKeeper::take_out(base::Millis grace) {
                       {"grace_ms", std::to_string(grace.count())}});
   const std::optional<Outage> current = outage();
   taken_out_at_ = current ? current->since : base::WallTime::clock::now();
+  well_at_ = {};  // The other proxies get the command at other times.
   health_->set_order(backend::BackendHealth::Order::Drain);
   context_.publish();  // The change reaches the workers before the reply to the command does.
   context_.loop.timers().arm(grace_timer_, context_.loop.now() + grace);
@@ -358,7 +369,7 @@ void ServerKeeper::cut() {
 void ServerKeeper::let_in() {
   report(base::LogLevel::Notice, "backend readmitted by an operator");
   grace_timer_.cancel();
-  awaits_replay_ = false;
+  awaits_flush_ = awaits_replay_ = false;
   if (deletes_ != nullptr) {
     deletes_->wake();
   }
@@ -427,7 +438,9 @@ void ServerKeeper::on_probed(bool is_well) {
     await_check();
     return;
   }
-  switch (watch_.on_checked(is_well, context_.loop.now())) {
+  const base::SteadyTime now = context_.loop.now();
+  const bool may_fall = !is_well && health_->outlasts(now, backend::diversion_delay(options_));
+  switch (watch_.on_checked(is_well, now, may_fall)) {
     case WatchChange::None:
       break;
     case WatchChange::Fallen:
@@ -446,6 +459,7 @@ void ServerKeeper::on_probed(bool is_well) {
       break;
     case WatchChange::Ready:
       if (must_flush()) {
+        awaits_flush_ = true;
         flush();
         return;
       }
@@ -455,38 +469,56 @@ void ServerKeeper::on_probed(bool is_well) {
   await_check();
 }
 
-/// A busy proxy ejects a server that refuses connections at once, and a silent one after several
-/// timeouts. One late check thus casts no doubt.
+/// A busy proxy ejects a server that refuses connections after `restart_wait`, and a silent one
+/// after several timeouts. One late check thus casts no doubt.
 void ServerKeeper::follow_doubt(bool is_well) {
   constexpr std::uint32_t kLateChecksMax = 1;
   if (!options_.diversion.is_on()) {
     return;
   }
+  const base::SteadyTime now = context_.loop.now();
+  const bool has_failed = failed_checks_ != 0;
   failed_checks_ = is_well ? 0 : failed_checks_ + 1;
-  const bool is_refused =
-      prober_ == nullptr || prober_->is_unreachable() || !prober_->refusal().empty();
-  const bool is_doubted =
-      !is_well && (is_doubted_ || is_refused || failed_checks_ > kLateChecksMax);
-  if (std::exchange(is_doubted_, is_doubted) != is_doubted) {
+  if (!is_well) {
+    const bool is_refused =
+        prober_ == nullptr || prober_->is_unreachable() || !prober_->refusal().empty();
+    is_suspect_ = is_suspect_ || is_refused || failed_checks_ > kLateChecksMax;
+  }
+  const bool was_doubted = is_doubted_;
+  const bool is_long = was_doubted || (is_suspect_ && health_->has_answered() &&
+                                       pool::may_be_diverted(options_, now - passed_at_));
+  is_doubted_ = is_long && !is_well;
+  if (is_long && (is_well || !was_doubted)) {
     doubt();
+  }
+  if (!is_well) {
+    return;
+  }
+  // The workers may be failing although the checks pass, so their outage gets time to count.
+  health_->end_outage(has_failed ? base::SteadyTime::max() : now - options_.restart_wait);
+  is_suspect_ = false;
+  passed_at_ = now;
+  if (now >= doubted_until() && !is_taken_out()) {
+    well_at_ = now;
   }
 }
 
 void ServerKeeper::doubt() {
   if (!is_doubted_) {
-    doubted_until_ = context_.loop.now() + pool::settle_time(options_);
+    const base::SteadyTime now = context_.loop.now();
+    doubted_until_ = now + pool::settle_time(options_, now - well_at_);
   }
   context_.publish_soon();
 }
 
-/// Requests for a server that has never answered fail with their real reason.
+/// A doubted server keeps its keys while requests may wait for it.
 bool ServerKeeper::is_failing() const {
   return watch_.state() != backend::ServerWatch::State::In ||
-         (is_doubted_ && health_->has_answered());
+         (is_doubted_ && (options_.restart_wait.count() == 0 || !health_->has_answered()));
 }
 
 base::SteadyTime ServerKeeper::doubted_until() const {
-  return is_failing() ? base::SteadyTime::max() : doubted_until_;
+  return is_failing() || is_doubted_ ? base::SteadyTime::max() : doubted_until_;
 }
 
 /// Where keys are diverted under the rules, the log has them all, or asks for a flush itself. Where
@@ -514,30 +546,69 @@ void ServerKeeper::note_contact(bool is_well) {
   }
 }
 
-/// Flushes a returning server. Its items are stale, because clients have meanwhile written
-/// elsewhere or failed to write.
-void ServerKeeper::flush() {
-  if (flusher_ == nullptr) {
-    flusher_ = std::make_unique<backend::Probe>(
-        context_.loop, backend::kFlushTimeout, [this](bool is_done) { on_flushed(is_done); },
-        backend::flush_question(options_, server_));
+void ServerKeeper::flush_before_use() {
+  debt_ = Debt::FirstAttempt;
+  flusher_.reset();  // A flush that is under way may have run already.
+  if (is_started_) {
+    pay_debt();
   }
+}
+
+void ServerKeeper::pay_debt() {
+  if (owes_flush()) {
+    flush();
+  }
+}
+
+/// Empties a server whose items may be stale.
+void ServerKeeper::flush() {
+  KVF_CHECK(backend::holds_cache(options_));
+  if (!address_.is_set() || (flusher_ != nullptr && flusher_->is_asking())) {
+    return;
+  }
+  flusher_ = std::make_unique<backend::Probe>(
+      context_.loop, delays_snapshot() ? options_.check_timeout : backend::kFlushTimeout,
+      [this, run = health_->refused_run()](bool is_done) { on_flushed(is_done, run); },
+      backend::flush_question(options_, server_));
   flusher_->start(address_, backend::tls_of(options_, server_, tls_), server_.host);
 }
 
-void ServerKeeper::on_flushed(bool is_done) {
+void ServerKeeper::on_flushed(bool is_done, std::uint64_t run) {
+  const std::string refusal = backend::reply_word(flusher_->refusal());
+  flusher_.reset();
+  const bool is_retry = debt_ == Debt::Retry;
+  if (owes_flush() && (is_done || !is_retry)) {
+    debt_ = is_done ? Debt::None : Debt::Retry;
+    context_.publish_soon();
+  }
+  if (owes_flush()) {
+    context_.loop.timers().arm(debt_timer_, context_.loop.now() + kReturnCheckInterval);
+  }
+  if (is_done && run != 0) {
+    health_->admit_run(run);
+    report(base::LogLevel::Notice, "backend has restarted, and was flushed");
+  }
+  if (!is_done && !is_retry) {
+    outage_.reason = "it could not be flushed";
+    context_.log.write(base::LogLevel::Warning, "pool",
+                       "backend could not be flushed, and gets no requests until it is",
+                       {{"pool", options_.name},
+                        {"backend", server_.label},
+                        {"reply", refusal.empty() ? "none" : refusal}});
+  }
+  if (!std::exchange(awaits_flush_, false)) {
+    return;
+  }
   if (is_done) {
     health_->set_missed_write(false);
     replay_deletes();
-    return;
+  } else {
+    await_check();
   }
-  outage_.reason = "it could not be flushed, which on_return requires";
-  report(base::LogLevel::Warning, "backend could not be flushed and stays ejected");
-  await_check();
 }
 
 base::Result<void> ServerKeeper::open_logs(const std::string& shard) {
-  if (!options_.delete_log.is_on() && !options_.diversion.is_on()) {
+  if (!options_.delete_log.is_on()) {
     return {};
   }
   auto logs = context_.delete_logs->open(options_, server_, shard);
@@ -549,7 +620,9 @@ base::Result<void> ServerKeeper::open_logs(const std::string& shard) {
   }
   if (options_.diversion.is_on() && logs->missed->is_pending()) {
     // An earlier process has diverted its keys, or the shard has a new primary.
-    doubted_until_ = context_.loop.now() + pool::settle_time(options_);
+    const base::SteadyTime now = context_.loop.now();
+    doubted_until_ = now + pool::settle_time(options_, now - well_at_);
+    is_doubted_ = is_doubted_ || !health_->has_answered();
   }
   deletes_ = std::make_unique<DeleteKeeper>(
       DeleteKeeper::Setup{context_, options_, server_,
@@ -624,7 +697,7 @@ void ServerKeeper::on_replayed(const base::Result<void>& outcome) {
     // The workers send the server no reads, so they may never see it fail.
     if (was_awaited) {
       await_check();
-    } else if (health_->on_failure()) {
+    } else if (health_->on_failure(context_.loop.now(), backend::diversion_delay(options_))) {
       on_down();
     }
   }
@@ -635,7 +708,7 @@ void ServerKeeper::bring_back() {
   health_->on_probed();
   report(base::LogLevel::Notice, "backend is back");
   await_check();
-  context_.publish_soon();
+  options_.diversion.is_on() ? doubt() : context_.publish_soon();
 }
 
 void ServerKeeper::report(base::LogLevel level, std::string_view what) const {

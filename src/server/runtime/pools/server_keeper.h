@@ -12,6 +12,9 @@
 // A server that requests have found down is checked until it answers. In a pool that diverts keys,
 // all servers are checked, and one that others may have ejected is doubted (pool/diversion.h).
 //
+// With `on_return: flush`, the workers refuse a Redis server whose `run_id` has changed, until the
+// keeper has flushed it.
+//
 // A server that has never answered is checked until it does, also without `check_interval`. After
 // the first failure it is reported as down. It keeps its keys, because it may just be starting.
 //
@@ -79,6 +82,11 @@ class ServerKeeper {
   void take_address(const ServerKeeper& other);
   /// The server is new to a pool that already places keys.
   void mark_as_joining() { may_be_absent_ = true; }
+  /// The server gains keys of which it may hold old values. It gets no requests until it is empty.
+  void flush_before_use();
+  bool owes_flush() const { return debt_ != Debt::None; }
+  /// Returns true during the first attempt at that flush, which ends with a publication.
+  bool delays_snapshot() const { return debt_ == Debt::FirstAttempt && address_.is_set(); }
   /// Starts the name lookup and the health checks.
   void start();
   /// Takes the weight and the zone of a new layout. The host, port and name must be the same.
@@ -102,6 +110,8 @@ class ServerKeeper {
   bool is_failing() const;
   /// Until then, other proxies may have diverted its keys although this one has not.
   base::SteadyTime doubted_until() const;
+  /// Returns when it last passed a check before its latest outage, or the epoch.
+  base::SteadyTime well_at() const { return well_at_; }
   /// Returns true while the first lookup of the server's name has no outcome.
   bool is_resolving() const;
   /// Returns true if the server has no address, and either is new to a running pool or has a name
@@ -127,6 +137,9 @@ class ServerKeeper {
   void on_failed(const backend::Failure& failure);
 
  private:
+  /// The progress of flush_before_use().
+  enum class Debt : std::uint8_t { None, FirstAttempt, Retry };
+
   ServerKeeper(const Pool& pool, placement::ServerOptions server);
 
   void take_over(const ServerKeeper& before);
@@ -144,7 +157,8 @@ class ServerKeeper {
   void on_probed(bool is_well);
   void note_contact(bool is_well);
   void flush();
-  void on_flushed(bool is_done);
+  void on_flushed(bool is_done, std::uint64_t run);
+  void pay_debt();
   void follow_doubt(bool is_well);
   void doubt();
   bool must_flush() const;
@@ -163,6 +177,7 @@ class ServerKeeper {
   backend::ServerWatch watch_;
   net::Timer timer_;        // Until the next check.
   net::Timer grace_timer_;  // Until the requests still in flight are abandoned.
+  net::Timer debt_timer_{net::Timer::Callback::to<&ServerKeeper::pay_debt>(this)};
   CheckTicket ticket_{context_.check_slots, context_.loop, timer_};  // Used unless is_watched().
   std::unique_ptr<net::DnsTracker> dns_;  // Null unless the host is a name.
   std::unique_ptr<backend::AddressSearch> search_;
@@ -170,8 +185,13 @@ class ServerKeeper {
   std::unique_ptr<backend::Probe> flusher_;
   std::unique_ptr<DeleteKeeper> deletes_;  // Null unless it has logs.
   std::uint32_t failed_checks_ = 0;        // In a row.
-  bool is_doubted_ = false;                // The last checks have failed.
+  bool is_suspect_ = false;  // They have failed in a way that makes a proxy eject the server.
+  bool is_doubted_ = false;  // They have done so for `restart_wait`.
   base::SteadyTime doubted_until_{};
+  base::SteadyTime passed_at_{};  // The last check that it has passed.
+  base::SteadyTime well_at_{};
+  Debt debt_ = Debt::None;
+  bool awaits_flush_ = false;   // The server is healthy again, and returns after the flush.
   bool awaits_replay_ = false;  // The server is healthy again, and returns after the replay.
   bool may_be_absent_ = false;
   bool is_started_ = false;

@@ -13,6 +13,7 @@
 
 #include <gtest/gtest.h>
 
+#include "proxy/backend/health.h"
 #include "proxy/pool/diversion.h"
 
 namespace kvferry::pool::diversion_sim_test {
@@ -31,7 +32,9 @@ constexpr std::size_t kProxies = 4;
 constexpr std::size_t kKeys = 12;
 constexpr int kOutages = 4;
 constexpr Millis kTimeout{200};
-constexpr int kReplayMillisMax = 125;  // What settle_time() allows for a log of 1 MiB.
+constexpr int kReplayMillisMax = 250;  // What settle_time() allows for a log of 1 MiB.
+constexpr Millis kRestartWait{1000};
+constexpr int kShortOutageMillisMax = 450;  // No check can take it for one of kRestartWait.
 
 enum class Without : std::uint8_t {
   Nothing,
@@ -42,12 +45,15 @@ enum class Without : std::uint8_t {
   PromptReturn,  // A server stays ejected for a time that depends on its past.
   Doubt,
   LogOnDisk,
+  RestartWait,    // A proxy diverts at once, although the others allow for `restart_wait`.
+  FirstSettling,  // That of a server which was ejected before its first answer.
 };
 
 struct Counts {
   int hits = 0;
   int wrong = 0;
   int diverted = 0;
+  int unsettled = 0;  // Reads of a key that settles.
 };
 
 class Fleet {
@@ -61,6 +67,7 @@ class Fleet {
         seed % 2 == 0 ? placement::DistributionKind::Ketama : placement::DistributionKind::Modula;
     options_.check_interval = Millis(250);
     options_.check_timeout = kTimeout;
+    options_.restart_wait = seed % 5 == 0 ? Millis(0) : kRestartWait;
     options_.delete_log.bytes_max = std::uint64_t{1} << 20;
     options_.diversion.by_ejection = true;
     for (std::uint32_t i = 0; i < kServers; ++i) {
@@ -69,7 +76,8 @@ class Fleet {
     }
   }
 
-  Counts run(int outages = kOutages) {
+  Counts run(int outages = kOutages, bool are_short = false) {
+    are_short_ = are_short;
     for (Proxy& proxy : proxies_) {
       start(proxy);
     }
@@ -112,11 +120,15 @@ class Fleet {
   };
   struct Watch {
     ServerWatch watch;
-    int failures = 0;
+    std::shared_ptr<backend::BackendHealth> health{};
     int failed_checks = 0;
+    bool is_suspect = false;
     bool is_doubted = false;
     bool is_replaying = false;
     base::SteadyTime doubted_until{};
+    base::SteadyTime passed_at{};
+    base::SteadyTime well_at{};
+    base::SteadyTime fell_at{};
   };
   struct Proxy {
     int life = 0;  // A crash ends the events of the earlier life.
@@ -153,8 +165,10 @@ class Fleet {
   int plan_outage(int begin) {
     const auto first = static_cast<std::uint32_t>(draw(0, 3) == 0 ? 1 : 0);
     const Reach reach = draw(0, 1) == 0 ? Reach::Refuses : Reach::Silent;
-    // Every proxy notices an outage of this length. In a shorter one they may disagree.
-    const int length = draw(reach == Reach::Refuses ? 400 : 1100, 3000);
+    // Without `restart_wait`, the proxies may disagree about a shorter outage.
+    const int wait = static_cast<int>(options_.restart_wait.count());
+    const int least = wait != 0 ? 1 : (reach == Reach::Refuses ? 400 : 1100);
+    const int length = draw(least, are_short_ ? kShortOutageMillisMax : 3000 + wait);
     const auto cut = [&](std::uint32_t server, int from) {
       after(from, [this, server, reach] { servers_.at(server).reach = reach; });
       after(from + length, [this, server] { servers_.at(server).reach = Reach::Answers; });
@@ -163,10 +177,10 @@ class Fleet {
     const int lag = draw(0, 3) == 0 ? draw(0, 1000) : -1;
     if (lag >= 0) {
       cut(2, begin + lag);
-    } else if (length > 2000) {
+    } else if (length > 2000 + wait) {
       // Each proxy runs again in time to notice the outage.
       for (Proxy& proxy : std::span(proxies_).first(static_cast<std::size_t>(draw(1, 3)))) {
-        after(begin + draw(0, length - 1300), [this, &proxy] { crash(proxy); });
+        after(begin + draw(0, length - 1300 - wait), [this, &proxy] { crash(proxy); });
       }
     }
     // One proxy has no clients during the outage, so only its checks can notice it.
@@ -193,9 +207,9 @@ class Fleet {
     proxy.settling = {};
     proxy.watches.assign(kServers, Watch{.watch = ServerWatch(rules)});
     for (std::uint32_t server = 0; server < kServers; ++server) {
-      if (!proxy.logs.at(server).missed.empty()) {
-        proxy.watches[server].doubted_until = now_ + settle_time(options_);
-      }
+      Watch& kept = proxy.watches[server];
+      kept.health = std::make_shared<backend::BackendHealth>(options_.failure_limit);
+      kept.is_doubted = !proxy.logs.at(server).missed.empty();
       at(proxy, now_ + Millis(draw(0, 250)), [this, &proxy, server] { check(proxy, server); });
     }
     proxy.diversion = follow(proxy);
@@ -224,15 +238,11 @@ class Fleet {
         proxy, server, [](Server&) {},
         [this, &proxy, server, is_refused](bool is_well) {
           Watch& kept = proxy.watches[server];
-          kept.failed_checks = is_well ? 0 : kept.failed_checks + 1;
-          const bool is_doubted = without_ != Without::Doubt && !is_well &&
-                                  (kept.is_doubted || is_refused || kept.failed_checks > 1);
-          if (std::exchange(kept.is_doubted, is_doubted) != is_doubted) {
-            kept.doubted_until = now_ + settle_time(options_);
-            publish(proxy);
-          }
-          const ServerWatch::Change change = kept.watch.on_checked(is_well, now_);
+          follow_doubt(proxy, kept, is_well, is_refused);
+          const bool may_fall = !is_well && kept.health->outlasts(now_, delay());
+          const ServerWatch::Change change = kept.watch.on_checked(is_well, now_, may_fall);
           if (change == ServerWatch::Change::Fallen) {
+            kept.fell_at = now_;
             publish(proxy);
           } else if (change == ServerWatch::Change::Ready ||
                      (is_in(kept) && !proxy.logs.at(server).missed.empty())) {
@@ -243,13 +253,47 @@ class Fleet {
         });
   }
 
+  Millis delay() const {
+    return without_ == Without::RestartWait ? Millis(0) : backend::diversion_delay(options_);
+  }
+
+  void follow_doubt(Proxy& proxy, Watch& kept, bool is_well, bool is_refused) {
+    kept.failed_checks = is_well ? 0 : kept.failed_checks + 1;
+    kept.is_suspect = kept.is_suspect || (!is_well && (is_refused || kept.failed_checks > 1));
+    const bool was_doubted = kept.is_doubted;
+    const bool is_long = was_doubted || (without_ != Without::Doubt && kept.is_suspect &&
+                                         kept.health->has_answered() &&
+                                         may_be_diverted(options_, now_ - kept.passed_at));
+    kept.is_doubted = is_long && !is_well;
+    if (is_long && (is_well || !was_doubted)) {
+      doubt(proxy, kept);
+    }
+    if (is_well && is_in(kept)) {
+      kept.health->on_reply();
+      kept.well_at = now_ >= kept.doubted_until ? now_ : kept.well_at;
+    }
+    if (is_well) {
+      kept.is_suspect = false;
+      kept.passed_at = now_;
+    }
+  }
+
+  void doubt(Proxy& proxy, Watch& kept) {
+    kept.doubted_until = now_ + settle_time(options_, now_ - kept.well_at);
+    publish(proxy);
+  }
+
   static bool is_in(const Watch& kept) { return kept.watch.state() == ServerWatch::State::In; }
 
   void replay(Proxy& proxy, std::uint32_t server) {
     if (std::exchange(proxy.watches[server].is_replaying, true)) {
       return;
     }
-    at(proxy, now_ + Millis(draw(0, kReplayMillisMax)), [this, &proxy, server] {
+    const Watch& fallen = proxy.watches[server];
+    const Millis logged =
+        is_in(fallen) ? Millis(0) : std::chrono::floor<Millis>(now_ - fallen.fell_at);
+    const Millis time = std::min(Millis(draw(0, kReplayMillisMax)), logged / kReplaySpeedupMin);
+    at(proxy, now_ + time, [this, &proxy, server] {
       Watch& kept = proxy.watches[server];
       kept.is_replaying = false;
       if (servers_.at(server).reach != Reach::Answers) {
@@ -262,8 +306,14 @@ class Fleet {
       }
       if (kept.watch.state() == ServerWatch::State::Held) {
         kept.watch.on_returned(now_);
-        kept.failures = 0;
-        publish(proxy);
+        if (without_ == Without::FirstSettling && !kept.health->has_answered()) {
+          proxy.settling = {};
+          kept.doubted_until = {};
+          publish(proxy);
+        } else {
+          doubt(proxy, kept);
+        }
+        kept.health->on_probed();
       }
     });
   }
@@ -286,7 +336,8 @@ class Fleet {
       states.push_back(
           {.id = std::to_string(states.size()),
            .is_absent = !is_in(kept),
-           .doubted_until = kept.is_doubted ? base::SteadyTime::max() : kept.doubted_until});
+           .doubted_until = kept.is_doubted ? base::SteadyTime::max() : kept.doubted_until,
+           .well_at = kept.well_at});
     }
     std::shared_ptr<const Diversion> made = proxy.settling.follow(
         options_, states, [this](const std::vector<bool>& is_absent) { return place(is_absent); },
@@ -416,18 +467,23 @@ class Fleet {
 
   void note_outcome(Proxy& proxy, std::uint32_t server, bool has_run, const std::string* written) {
     Watch& kept = proxy.watches[server];
-    kept.failures = has_run ? 0 : kept.failures + 1;
-    if (!has_run && written != nullptr) {
+    if (has_run) {
+      kept.health->on_reply();
+      return;
+    }
+    if (written != nullptr) {
       proxy.logs.at(server).missed.insert(*written);
     }
-    if (kept.failures >= static_cast<int>(options_.failure_limit) &&
+    if (kept.health->on_failure(now_, delay()) &&
         kept.watch.on_failures(now_) == ServerWatch::Change::Fallen) {
+      kept.fell_at = now_;
       publish(proxy);
     }
   }
 
   void read(Proxy& proxy, const std::shared_ptr<Request>& made) {
     const KeyTreatment treatment = treat(proxy, made->key, KeyAccess::Read);
+    counts_.unsettled += treatment.is_settling ? 1 : 0;
     if (treatment.action != Action::Send) {
       end_part(made, false);
       return;
@@ -485,6 +541,7 @@ class Fleet {
   std::size_t idle_proxy_ = kProxies;
   std::map<std::string, std::set<int>> allowed_;  // The versions that a read of each key may find.
   int last_version_ = 0;
+  bool are_short_ = false;
   Counts counts_;
 };
 
@@ -509,10 +566,27 @@ TEST(DivertingFleet, RemembersNothingWithoutAnOutage) {
   EXPECT_FALSE(fleet.has_logged_keys());
 }
 
+TEST(DivertingFleet, NeitherDivertsNorSettlesInAShortOutage) {
+  for (const std::uint32_t seed : {1U, 2U, 3U, 4U, 6U, 7U, 8U, 9U}) {  // These have a restart_wait.
+    const Counts counts = Fleet(seed, Without::Nothing).run(kOutages, true);
+    EXPECT_EQ(counts.wrong, 0) << "seed " << seed;
+    EXPECT_EQ(counts.diverted, 0) << "seed " << seed;
+    EXPECT_EQ(counts.unsettled, 0) << "seed " << seed;
+  }
+}
+
+TEST(SettleTime, GrowsWithTheOutageUpToTheReplayOfAFullLog) {
+  const backend::PoolOptions pool;
+  EXPECT_EQ(settle_time(pool, pool.restart_wait), Millis(1500));
+  EXPECT_EQ(settle_time(pool, pool.restart_wait + Millis(2000)), Millis(2500));
+  EXPECT_EQ(settle_time(pool, std::chrono::hours(1)), Millis(5500));
+}
+
 TEST(DivertingFleet, ReadsAReplacedValueWithoutAnyOneRule) {
   for (const Without without :
        {Without::Settling, Without::DeleteOnOwner, Without::DeleteOnSubstitute,
-        Without::SecondDelete, Without::PromptReturn, Without::Doubt, Without::LogOnDisk}) {
+        Without::SecondDelete, Without::PromptReturn, Without::Doubt, Without::LogOnDisk,
+        Without::RestartWait, Without::FirstSettling}) {
     std::uint32_t seed = 0;
     while (seed < kSeeds && Fleet(seed, without).run().wrong == 0) {
       ++seed;

@@ -89,35 +89,51 @@ TEST_F(DeleteLogTest, RemovalLosesRecordsButEndsALoss) {
 }
 
 TEST_F(DeleteLogTest, ARefusingLogKeepsItsRecordsAndStillTakesTheirKeys) {
-  for (const auto& log : {log_, DeleteLog::in_memory([] {})}) {
-    EXPECT_FALSE(log->append(packed(longest_key() + "x"), kRefusing));
-    EXPECT_FALSE(log->is_pending());
-    EXPECT_TRUE(log->append(packed(longest_key()), kRefusing));
-    EXPECT_FALSE(log->append(packed("other"), kRefusing));
-    EXPECT_TRUE(log->append(packed(longest_key()), kRefusing));
-    ASSERT_TRUE(log->claim());
-    EXPECT_EQ(log->read(0, kLimit), packed(longest_key()));
-  }
+  EXPECT_FALSE(log_->append(packed(longest_key() + "x"), kRefusing));
+  EXPECT_FALSE(log_->is_pending());
+  EXPECT_TRUE(log_->append(packed(longest_key()), kRefusing));
+  EXPECT_FALSE(log_->append(packed("other"), kRefusing));
+  EXPECT_TRUE(log_->append(packed(longest_key()), kRefusing));
+  ASSERT_TRUE(log_->claim());
+  EXPECT_EQ(log_->read(0, kLimit), packed(longest_key()));
 }
 
 TEST_F(DeleteLogTest, AKeyIsLoggedAgainOnceTheReplayHasReadIt) {
-  for (const auto& log : {log_, DeleteLog::in_memory([] {})}) {
-    log->append(packed("key"), kRefusing);
-    log->append(packed("key"), kRefusing);
-    ASSERT_TRUE(log->claim());
-    EXPECT_EQ(log->read(0, kLimit), packed("key"));
-    log->append(packed("key"), kRefusing);
-    EXPECT_EQ(log->read(packed("key").size(), kLimit), packed("key"));
-  }
+  log_->append(packed("key"), kRefusing);
+  log_->append(packed("key"), kRefusing);
+  ASSERT_TRUE(log_->claim());
+  EXPECT_EQ(log_->read(0, kLimit), packed("key"));
+  log_->append(packed("key"), kRefusing);
+  EXPECT_EQ(log_->read(packed("key").size(), kLimit), packed("key"));
 }
 
-TEST(DeleteLogInMemory, HoldsEachOfManyKeysOnce) {
+TEST_F(DeleteLogTest, ThatOfADiscoveredServerIsLostUntilItsFileOpens) {
+  const std::string obstacle = folder_.file("obstacle");
+  std::filesystem::copy_file(log_->path(), obstacle);
+  const auto unused = DeleteLog::open_discovered(obstacle + "/unused", [] {});
+  const auto used = DeleteLog::open_discovered(obstacle + "/used", [] {});
+  EXPECT_TRUE(unused->loss() && unused->is_pending());
+  EXPECT_FALSE(unused->refresh());
+  used->append(packed("key"), kRefusing);
+  std::filesystem::remove(obstacle);
+  ASSERT_TRUE(unused->refresh() && used->refresh());
+  EXPECT_FALSE(unused->is_pending());
+  EXPECT_TRUE(used->loss());
+}
+
+TEST_F(DeleteLogTest, OnlyAnEmptyFileEndsWithItsDiscoveredServer) {
+  DeleteLog::open_discovered(folder_.file("empty"), [] {});
+  DeleteLog::open_discovered(folder_.file("used"), [] {})->append(packed("key"), kRefusing);
+  EXPECT_FALSE(std::filesystem::exists(folder_.file("empty")));
+  EXPECT_TRUE(DeleteLog::open_discovered(folder_.file("used"), [] {})->is_pending());
+}
+
+TEST_F(DeleteLogTest, HoldsEachOfManyKeysOnce) {
   constexpr std::uint64_t kCount = 5000;
-  const auto log = DeleteLog::in_memory([] {});
   for (std::uint64_t i = 0; i < 3 * kCount; ++i) {
-    log->append(packed(std::to_string(i % kCount)), {.bytes_max = std::uint64_t{1} << 20});
+    log_->append(packed(std::to_string(i % kCount)), {.bytes_max = std::uint64_t{1} << 20});
   }
-  EXPECT_EQ(log->figures().missed, kCount);
+  EXPECT_EQ(log_->figures().missed, kCount);
 }
 
 TEST(DeleteLogPath, TellsSimilarSocketsApartWithinTheDirectory) {

@@ -336,7 +336,8 @@ TEST_F(PoolKeeperTest, AUnixPathThatDoesNotFitIsRefused) {
 TEST_F(PoolKeeperTest, ServersThatStayInALayoutKeepTheirHealthAlsoOverAReload) {
   options_.topology.kind = backend::TopologyKind::Dns;
   options_.servers.clear();
-  add("cache.example", 11211, "dns+cache.example:11211");
+  Questioned joining(*rig_.loop);  // It is flushed before it gets keys.
+  add("cache.example", joining.fake.address().port(), "dns+cache.example");
   options_.servers[0].discovery = placement::Discovery::Addresses;
   const auto keeper = make();
   const auto answer = [&](const std::vector<std::string>& addresses) {
@@ -356,7 +357,7 @@ TEST_F(PoolKeeperTest, ServersThatStayInALayoutKeepTheirHealthAlsoOverAReload) {
   EXPECT_EQ(keeper->snapshot(), first) << "an unchanged layout publishes nothing";
 
   answer({"127.0.0.1", "127.0.0.2"});
-  ASSERT_EQ(keeper->snapshot()->health.size(), 2U);
+  ASSERT_TRUE(rig_.run_until([&] { return keeper->snapshot()->health.size() == 2; }));
   EXPECT_EQ(keeper->snapshot()->health[1], first->health[0]);
 
   const auto reloaded = make(keeper.get());
