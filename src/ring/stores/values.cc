@@ -220,14 +220,6 @@ std::size_t append_value_build(std::string& out, std::string_view key, const Val
   return commands;
 }
 
-bool has_field_expiry(std::string_view payload) noexcept {
-  // The first byte of a DUMP is the RDB type. In Redis and Valkey, the hash types with field expiry
-  // have higher numbers than all other hash types.
-  constexpr unsigned char kFirstTypeWithFieldExpiry = 22;
-  return !payload.empty() &&
-         static_cast<unsigned char>(payload.front()) >= kFirstTypeWithFieldExpiry;
-}
-
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept {
   const auto [rest, seed] = hashed_part_of(bytes, flags);
   return nonzero_digest(hash_bytes(rest, seed));

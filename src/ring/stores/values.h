@@ -65,9 +65,6 @@ std::vector<std::string> split_value(Encoding encoding, std::string_view bytes);
 /// Reverses split_value() for any value but a stream.
 std::string join_pieces(Encoding encoding, std::span<const std::string> pieces);
 
-/// Whether `payload`, the DUMP of a hash, has expiry times of fields, which Encoding::Hash cannot
-/// carry.
-bool has_field_expiry(std::string_view payload) noexcept;
 
 // Returns the digest (a hash of the content) of a string with memcached's client `flags`. Like all
 // digests in this file, the result is never 0.
