@@ -131,7 +131,7 @@ routes{
         cart = route_readwrite{ read = "one", write = route_allsync{ children = { "one", "two" }, ttl = 3600 } },
         log = cmdmap{ ["@read"] = route_null{}, all = route_split{ child_a = "one", child_b = "two", percent = 100, writes_only = true } },
     },
-    default = route_failover{ children = { "one", "two" }, miss = true },
+    default = route_failover{ children = { "one", "two" }, miss = true, ttl = 3600 },
 }
 routes{ map = { object = route_bridge{ child = "one" } }, default = route_direct{ child = "items" } }
 -- redis: MSET cart:1 x log:1 y

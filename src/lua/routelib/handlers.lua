@@ -4,7 +4,7 @@
 --   conf        (route, args, ctx) -> fields for native.route; nil: the arguments as they are
 --   not_boolean what a boolean argument means if it has another type; by default, true
 --   is_for_memcached   the route cannot serve Redis clients
---   replicates  it writes to several children, so it takes a `ttl` from Redis clients
+--   has_copies  its children can keep different values of a key, so Redis needs a `ttl`
 --   is_bridge   its children speak the other protocol than its clients
 do
     local function zone_of(route, args)
@@ -43,11 +43,11 @@ do
     builtin.direct = { arguments = { child = "child" } }
     builtin.null = { arguments = {} }
     builtin.random = { arguments = { children = "children" } }
-    builtin.allsync = { arguments = { children = "children", ttl = "integer" }, replicates = true }
+    builtin.allsync = { arguments = { children = "children", ttl = "integer" }, has_copies = true }
     builtin.allasync = builtin.allsync
     builtin.allfastest = {
         arguments = { children = "children", miss = "boolean", wait = "number", ttl = "integer" },
-        replicates = true,
+        has_copies = true,
         conf = function(route, args)
             return { children = args.children.list, miss = args.miss, wait = args.wait }
         end,
@@ -76,8 +76,9 @@ do
         arguments = {
             children = "children", miss = "boolean", failover_count = "integer",
             shuffle = "boolean", wait = "number", stats = "boolean", stats_name = "string",
-            local_zone = "zone", same_data = "boolean",
+            local_zone = "zone", same_data = "boolean", ttl = "integer",
         },
+        has_copies = true,
         not_boolean = { miss = false },
         conf = function(route, args, ctx)
             local children = args.children
@@ -96,8 +97,9 @@ do
     builtin.zfailover = {
         arguments = {
             children = "children", miss = "boolean", stats = "boolean", stats_name = "string",
-            local_zone = "zone", failover_count = "integer",
+            local_zone = "zone", failover_count = "integer", ttl = "integer",
         },
+        has_copies = true,
         conf = function(route, args, ctx)
             if args.failover_count ~= nil then
                 lib.warn(route.where, "%s: failover_count has no effect", route.title)
@@ -352,7 +354,7 @@ do
         if data_pool ~= nil then
             check_data_pool(route, args, data_pool)
         end
-        if handler.replicates then
+        if handler.has_copies and not args.same_data then
             apply_ttl(route, fields, args.ttl, ctx.is_redis)
         end
         return { kind = route.name, fields = fields, data_pool = data_pool }

@@ -33,6 +33,12 @@ bool may_repeat_write(const request::RouteReply& reply) {
   return call::is_server_closed_error(reply.bytes());
 }
 
+bool may_lack_key(const request::RouteReply& reply) {
+  const std::string_view bytes = reply.bytes();
+  return !reply.is_hit() ||
+         (bytes.starts_with('*') && (bytes.contains("\n$-1\r") || bytes.contains("\n_\r")));
+}
+
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy) {
   for (std::uint32_t i = 0; policy == FinalErrors::Return && i < context.handle_count(); ++i) {
     if (context.class_of(i) == request::ResultClass::Any && is_final_error(context.reply(i)) &&

@@ -29,6 +29,10 @@ bool is_final_error(const request::RouteReply& reply);
 /// server must not serve reads either, which would still return the old value.
 bool may_repeat_write(const request::RouteReply& reply);
 
+/// Returns whether a Redis reply is a miss, or an array with one. A value that looks like a null
+/// counts too.
+bool may_lack_key(const request::RouteReply& reply);
+
 /// Returns the first child of `context` whose final error `policy` returns to the client.
 std::optional<std::uint32_t> find_final_error(Context& context, FinalErrors policy);
 

@@ -355,12 +355,13 @@ routes{ redis = true, default = ROUTE }
 
 @pytest.mark.parametrize("route, error, cure", [
     ('route_failover{ children = { "a", "b" } }', "pool a holds data", ('"b" }', '"b" }, same_data = true')),
-    ('route_zfailover{ children = { x = route_direct{ child = "a" }, y = "b" }, local_zone = "x" }', "give it cache = true",
-     ("cache = false", "cache = true")),
+    ('route_zfailover{ children = { x = route_direct{ child = "a" }, y = "b" }, local_zone = "x", ttl = 60 }',
+     "give it cache = true", ("cache = false", "cache = true")),
     ('route_allsync{ children = { "a", "b" }, ttl = 60 }', "Sentinel, a Redis Cluster or a ring",
      ("cache = false", "cache = true")),
+    ('route_failover{ children = { "internal", "internal" } }', "such as ttl", ('"internal" }', '"internal" }, ttl = 0')),
     ('route_allasync{ children = { "internal" } }', "such as ttl = 3600", ('"internal" }', '"internal" }, ttl = 3600')),
-], ids=["failover", "zfailover", "allsync", "allasync"])
+], ids=["failover", "zfailover", "allsync", "failover of caches", "allasync"])
 def test_the_route_library_has_the_same_rules_for_redis(tmp_path, route, error, cure):
     file = tmp_path / "routes.lua"
     text = (LIBRARY % ("127.0.0.1:1", "127.0.0.1:2")).replace("CACHE", "cache = false").replace("ROUTE", route)
@@ -387,3 +388,11 @@ def test_a_reload_of_a_script_cannot_take_keys_from_a_server_that_stays(scripted
     assert not proxy.reload_and_wait(text % '"127.0.0.1:1", "127.0.0.1:2"')
     assert "'kvferry pool resize' moves the keys" in proxy.log()
     assert proxy.reload_and_wait(text % '"127.0.0.1:3"')
+
+
+@pytest.mark.parametrize("read, reply", [("MGET k", [b"1"]), ("STRLEN k", 1), ("GETRANGE k 0 0", b"1"), ("TYPE k", b"string")])
+def test_the_first_level_hides_no_key_that_it_loses_and_regains_during_a_read(redis_route, read, reply):
+    """The first level stands in for such a race: it says that the key exists, and has no value."""
+    routed = redis_route("{levels: {l1: {commands: {exists: b, all: a}}, l2: b, ttl: 60}}")
+    routed.direct("b").value("SET", "k", 1)
+    assert pipeline(routed.client, read) == [reply]

@@ -32,14 +32,6 @@ std::uint32_t count_ok(RouteRun& run) {
   return count;
 }
 
-/// Returns whether `child` has all keys of a GET or an MGET. Values that look like a null count as
-/// misses, which only costs the wait for the first child.
-bool has_all_keys(RouteRun& run, std::uint32_t child) {
-  const std::string_view reply = run.context().reply(child).bytes();
-  return run.is_hit(child) &&
-         (!reply.starts_with('*') || (!reply.contains("\n$-1\r") && !reply.contains("\n_\r")));
-}
-
 /// Makes `out` the write that a successful `conditional` with a CAS value has amounted to.
 bool remove_cas(const request::RouteRequest& conditional, request::RouteRequest& out) {
   if (conditional.is_meta()) {
@@ -322,7 +314,7 @@ bool ReplicatingRoute::is_confirmed(RouteRun& run) const {
 std::optional<std::uint32_t> ReplicatingRoute::find_winning_hit(RouteRun& run) const {
   const std::uint32_t racers = replication_.quorum == Quorum::Any ? run.child_count() : 1;
   for (std::uint32_t i = 0; i < racers; ++i) {
-    if (has_all_keys(run, i)) {
+    if (run.is_ok(i) && !may_lack_key(run.context().reply(i))) {
       return i;
     }
   }

@@ -11,6 +11,8 @@
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
 #include "core/protocol/redis_commands/set_options.h"
+#include "core/request/redis_answers.h"
+#include "proxy/route/final_error.h"
 #include "proxy/route/tiers/same_value.h"
 #include "proxy/route/tiers/tier_run.h"
 
@@ -92,7 +94,17 @@ class RedisTierRun final : public TierRun {
     const bool has_all = plan().is_plain ? main.is_hit()
                                          : integer_in(reply(status_slot(0))) == count &&
                                                integer_in(reply(ttl_slot(0))) == count;
+    if (has_all && !plan().is_plain && !is_front_owner() && may_be_miss(main)) {
+      return Found::Error;  // The back is asked, which may hold data.
+    }
     return has_all ? Found::Item : Found::Nothing;
+  }
+
+  /// Another client may have deleted and filled a key between the two EXISTS.
+  bool may_be_miss(const request::RouteReply& main) const {
+    std::string miss;
+    request::append_empty_answer(asked().redis()->ask(), miss);
+    return may_lack_key(main) || main.bytes() == miss;
   }
 
   void probe(std::size_t key) override {
