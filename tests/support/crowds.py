@@ -69,8 +69,8 @@ def config_of(folder, role: str, protocol: str, port: int, backend=None, more_ho
     keys = {"tracking_table_keys": TRACKED_KEYS} if protocol == "redis" else {}
     return PROCESS % {
         "pool": "",
-        "route": ", routes: [{listen: '127.0.0.1:%d', protocol: %s, default: {failover: {children: [main, main], same_data: true}}}]"
-                 % (port, spelled),
+        "route": ", routes: [{listen: '127.0.0.1:%d', protocol: %s, "
+                 "default: {failover: {children: [main, main], same_data: true}}}]" % (port, spelled),
         "lua": ", lua: {file: '%s', listen: '127.0.0.1:%d'}" % (folder / "routes.lua", port),
     }[role] + pool("main", ["%s:%d:1" % server for server in servers], port if role == "pool" else 0, protocol=spelled,
                    timeout="60s", **keys)

@@ -14,7 +14,8 @@ from support.wire import Wire, storage
 PAGE = b"p" * 900_000
 PAUSED_READER_SECONDS = 0.15  # This is kPausedReaderTime, and a margin for the ticks of the kernel's clock.
 PROCESS = "kvferry: {workers: %d, memory_limit: 64mb%s}\n"
-ROUTE = ", routes: [{name: front, listen: '127.0.0.1:0', protocol: %s, default: {failover: {children: [main, main], same_data: true}}}]"
+ROUTE = (", routes: [{name: front, listen: '127.0.0.1:0', protocol: %s, "
+         "default: {failover: {children: [main, main], same_data: true}}}]")
 ROW = request("SET", "row", b"v" * 100_000)
 
 in_both_protocols = pytest.mark.parametrize("protocol", ["memcache", "redis"])

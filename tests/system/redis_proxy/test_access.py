@@ -9,7 +9,7 @@ from support.process import wait_for
 from support.redis import ReplyError, request
 
 LOGIN = "user default on >secret ~* &* +@all"
-GUARDED = "guarded: {protocol: redis, redis_auth: secret, servers: ['127.0.0.1:2']}\n"
+GUARDED = "guarded: {protocol: redis, cache: true, redis_auth: secret, servers: ['127.0.0.1:2']}\n"
 
 
 def is_refused(reply, text: str) -> bool:
@@ -149,7 +149,8 @@ def routes(keys: str, child: str = "guarded") -> str:
 
 RING = ("ring: {datacenter: d, rack: a, tokens: '1', listen: '127.0.0.1:1', dyn_listen: '127.0.0.1:3', data_store: 0, "
         "store: guarded}\n")
-GUTTERED = "main: {protocol: redis, listen: '127.0.0.1:1', servers: ['127.0.0.1:3'], cache: true, on_down: pool, gutter: guarded%s}\n"
+GUTTERED = ("main: {protocol: redis, listen: '127.0.0.1:1', servers: ['127.0.0.1:3'], cache: true, on_down: pool, "
+            "gutter: guarded%s}\n")
 LISTENING = GUARDED.replace("{", "{listen: '127.0.0.1:3', ")
 NO_PASSWORD = "asks for no password, but leads to pool 'guarded'"
 DOORS = {

@@ -280,7 +280,7 @@ def scan(client, cursor=b"0", *words):
 @pytest.mark.parametrize("is_strict", [False, True])
 def test_a_scan_over_a_reload(kvferry, two, redis_server, redis_wire, is_strict):
     """Servers that stay keep their cursors; a cursor of one that has left is refused, or goes on as well as it can."""
-    keys = {"port": free_port(), **({} if is_strict else {"scan_strict": False})}
+    keys = {"port": free_port(), "cache": True, **({} if is_strict else {"scan_strict": False})}
     # One list in 31 has the fingerprint of another. Names keep that from depending on the ports.
     named = ["%s:1 %s" % (server.address, name) for server, name in zip([*two, redis_server()], "abc")]
     proxy = kvferry(config(named[:2], **keys), ports=[keys["port"]])

@@ -278,7 +278,7 @@ def test_who_subscribes_while_a_server_is_away_is_told(kvferry, redis_server, re
 def test_subscriptions_survive_a_reload(kvferry, redis_server, redis_wire):
     servers = [redis_server(), redis_server()]
     port = free_port()
-    proxy = kvferry(pool("main", [servers[0].port], port=port, protocol="redis", on_gap="resubscribe"), ports=[port])
+    proxy = kvferry(pool("main", [servers[0].port], port=port, protocol="redis", cache=True, on_gap="resubscribe"), ports=[port])
     channels = ["%d:c" % (number * 7919 % 100_000) for number in range(20)]
     client, publisher = redis_wire(port), redis_wire(port)
     subscribe(client, *channels)
@@ -297,7 +297,7 @@ def test_subscriptions_survive_a_reload(kvferry, redis_server, redis_wire):
     hear_all()
     for ports in ([server.port for server in servers], [servers[1].port]):
         applied = proxy.log().count("configuration applied")
-        proxy.reload(pool("main", ports, port=port, protocol="redis", on_gap="resubscribe"))
+        proxy.reload(pool("main", ports, port=port, protocol="redis", cache=True, on_gap="resubscribe"))
         wait_for(lambda seen=applied: proxy.log().count("configuration applied") > seen, 5, "the reload")
         hear_all()
     applied = proxy.log().count("configuration applied")

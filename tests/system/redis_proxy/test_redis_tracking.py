@@ -316,7 +316,8 @@ def test_targets_without_tracking_refuse_it(kvferry, redis_server, memcached, re
 
 
 @pytest.mark.parametrize("route, is_refused", [
-    ("failover: {children: [a, b]}", True), ("allfastest: {ttl: 0, children: [a, b]}", True), ("random: {children: [a, b]}", True),
+    ("failover: {children: [a, b]}", True), ("allfastest: {ttl: 0, children: [a, b]}", True),
+    ("random: {children: [a, b]}", True),
     ("zfailover: {children: {x: a, y: b}, local_zone: x}", True), ("allsync: {ttl: 0, children: [a, b]}", False)])
 def test_routes_whose_answering_child_varies_refuse_it(kvferry, server, redis_wire, route, is_refused):
     port = kvferry(routes('map: {"k": {%s}}, default: a' % route, a=server, b=server)).port()
