@@ -22,7 +22,8 @@ def redis_pool(servers, port=0, **keys) -> str:
 
 def routes(entry: str, port=0, **pools) -> str:
     lines = ["kvferry:", "  workers: 1", "  routes:", "    - {listen: 127.0.0.1:%d, protocol: redis, %s}" % (port, entry)]
-    lines += ["%s: {protocol: redis, timeout: 30s, connect_timeout: 30s, servers: [%s:1]}" % (name, server.address)
+    lines += ["%s: {protocol: redis, cache: true, timeout: 30s, connect_timeout: 30s, servers: [%s:1]}"
+              % (name, server.address)
               for name, server in pools.items()]
     return "\n".join(lines) + "\n"
 
