@@ -59,6 +59,8 @@ class _FleetRun:
         fleet = self._fleet
         for number, kind in self._kinds.items():
             self._stage.empty(kind, number)
+        if not fleet.restarts:  # The relay may be cut before any file names it.
+            self._network.relay_to(self._stage.server(self._kinds[fleet.failing_server], fleet.failing_server).port)
         self._ends.callback(self._end_outage)
         self._ends.callback(self._end_lag)
         self._start()

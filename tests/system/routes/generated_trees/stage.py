@@ -159,12 +159,13 @@ class Proxy:
 def settle(network: Network, processes):
     """Returns when no process has anything left to do. Two equal marks prove that all threads have slept in between."""
     network.catch_up()
-    last, end = None, time.monotonic() + max(network.patience, START_SECONDS)
+    last, pause, end = None, 0.0002, time.monotonic() + max(network.patience, START_SECONDS)
     while time.monotonic() < end:
         mark = [_idle_mark(process.pid) for process in processes]
         if network.poll(0) or None in mark:
             mark = None
-            time.sleep(0.0002)
+            time.sleep(pause)
+            pause = min(2 * pause, 0.003)  # On a busy machine, frequent looks would delay the processes further.
         elif mark == last:
             return
         last = mark
