@@ -107,7 +107,7 @@ class Loading {
     check_references();
     add_ipv4_listeners(taken_, model_);
     if (!state_.problems.has_errors()) {
-      settle_diversions(model_, taken_.unlistened, state_.problems);
+      settle_diversions(model_, taken_.default_waits, state_.problems);
       warn_of_loops(model_, state_);
       refuse_path_mistakes(model_, state_);
       check_users(model_, reads_files, state_);

@@ -489,9 +489,9 @@ void finish_pool(PoolDraft& pool, Reader& reader, TakenNames& taken) {
   backend::PoolOptions& options = pool.config.options;
   options.on_down = pool.on_down.value_or(pool.auto_eject_hosts ? backend::OnDown::Rehash
                                                                 : backend::OnDown::Keep);
-  if (pool.listeners.empty() && pool.node->find("restart_wait") == nullptr) {
-    options.restart_wait = base::Millis(0);
-    taken.unlistened.insert(pool.config.name);
+  if (pool.node->find("restart_wait") == nullptr) {
+    options.restart_wait = pool.listeners.empty() ? base::Millis(0) : options.restart_wait;
+    taken.default_waits.insert(pool.config.name);
   }
   options.placement.weights_given = pool.has_weights || options.servers.empty();
   check_protocol(pool, reader);

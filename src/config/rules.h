@@ -27,7 +27,7 @@ struct TakenNames {
   /// The ports of listeners that are written ":::port". They serve IPv4 clients too.
   std::set<std::uint16_t> dual_stack_ports;
   std::map<std::string, std::string, std::less<>> durable_paths;  // With the pool of each.
-  std::set<std::string, std::less<>> unlistened;                  // See settle_diversions().
+  std::set<std::string, std::less<>> default_waits;               // See settle_diversions().
   SpreadCheck spread;
 
   /// Records that `owner` listens on `address`, or reports at `node` that it is taken.

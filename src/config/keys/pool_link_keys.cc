@@ -29,7 +29,8 @@ constexpr Key<Pool> kLinkKeys[] = {
       .default_text = "1s",
       .doc = "Time that requests wait for a lost server, within their timeouts, before they fail "
              "fast or are [diverted](../routes.md#a-server-returns). A pool that has no listener "
-             "and diverts no keys defaults to 0s."},
+             "and diverts no keys defaults to 0s. For a `failover`'s child, the default ends 250ms "
+             "before `timeout`, so that no waiting write fails."},
      {read_field<Pool, &PoolConfig::options, &backend::PoolOptions::restart_wait>,
       [](const PoolConfig& pool, const Writer& writer) {
         YamlValue written = writer.value(pool.options.restart_wait);

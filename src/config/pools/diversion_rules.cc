@@ -9,6 +9,9 @@ namespace {
 using route::RouteKind;
 using route::RouteSpec;
 
+/// By default, a write stops waiting for a failover's child this long before it would time out.
+constexpr base::Millis kFailoverMargin{250};
+
 /// Where any server may hold a key, no server has a value that could be outdated by its absence.
 bool has_lasting_owners(const PoolConfig& pool) {
   return pool.options.placement.distribution != placement::DistributionKind::Random;
@@ -100,19 +103,20 @@ backend::DiversionOptions diversion_of(const Model& model, const PoolConfig& poo
   return diversion;
 }
 
-void settle_diversions(Model& model, const std::set<std::string, std::less<>>& unlistened,
+void settle_diversions(Model& model, const std::set<std::string, std::less<>>& default_waits,
                        ProblemList& problems) {
   for (PoolConfig& pool : model.pools) {
-    const bool is_unlistened = unlistened.contains(pool.name);
-    const bool needs_diversion = pool.options.delete_log.is_on() && pool.has_topology();
-    if (!is_unlistened && !needs_diversion) {
-      continue;
+    backend::PoolOptions& options = pool.options;
+    const backend::DiversionOptions diversion = diversion_of(model, pool);
+    if (diversion.is_on() && default_waits.contains(pool.name)) {
+      options.restart_wait = backend::PoolOptions().restart_wait;
+      const auto limit = options.queue_timeout ? options.queue_timeout : options.timeout;
+      if (diversion.by_failover && limit && limit->count() != 0) {
+        options.restart_wait =
+            std::clamp(*limit - kFailoverMargin, base::Millis(0), options.restart_wait);
+      }
     }
-    const bool diverts = diversion_of(model, pool).is_on();
-    if (is_unlistened && diverts) {
-      pool.options.restart_wait = backend::PoolOptions().restart_wait;
-    }
-    if (needs_diversion && !diverts) {
+    if (options.delete_log.is_on() && pool.has_topology() && !diversion.is_on()) {
       problems.add(
           {.code = "E-range",
            .where = pool.where,

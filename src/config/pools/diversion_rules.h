@@ -17,9 +17,10 @@ bool is_diverted_by_ejection(const PoolConfig& pool);
 
 backend::DiversionOptions diversion_of(const Model& model, const PoolConfig& pool);
 
-/// Applies the rules that depend on all routes. The pools in `unlistened` have neither a listener
-/// nor a `restart_wait`. If they divert keys they wait too, so that a short restart diverts none.
-void settle_diversions(Model& model, const std::set<std::string, std::less<>>& unlistened,
+/// Applies the rules that depend on all routes. The pools in `default_waits` name no
+/// `restart_wait`. If they divert keys, they wait even without a listener, so that a short restart
+/// diverts none.
+void settle_diversions(Model& model, const std::set<std::string, std::less<>>& default_waits,
                        ProblemList& problems);
 
 }  // namespace kvferry::config

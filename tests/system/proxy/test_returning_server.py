@@ -449,12 +449,13 @@ def test_an_outage_longer_than_restart_wait_diverts_the_keys_and_every_proxy_set
     wait_settled([busy, idle], untouched, dict.fromkeys(written, "first"))
 
 
-def test_only_a_pool_that_diverts_keys_waits_without_a_listener(tmp_path):
+def test_a_failovers_owning_children_wait_by_default_but_not_until_their_timeout(tmp_path):
     file = tmp_path / "show.yml"
-    file.write_text("kvferry: {routes: [{listen: '127.0.0.1:1', default: {failover: {children: [first, last]}}}]}\n"
-                    "first: {protocol: memcache, servers: ['127.0.0.1:2']}\n"
+    file.write_text("kvferry: {routes: [{listen: '127.0.0.1:1', default: {failover: {children: [first, hasty, last]}}}]}\n"
+                    "first: {protocol: memcache, timeout: 5s, servers: ['127.0.0.1:2']}\n"
+                    "hasty: {protocol: memcache, timeout: 1s, servers: ['127.0.0.1:4']}\n"
                     "last: {protocol: memcache, servers: ['127.0.0.1:3']}\n")
-    assert re.findall(r"restart_wait: (\w+)", run("config", "show", file).stdout) == ["1s", "0s"]
+    assert re.findall(r"restart_wait: (\w+)", run("config", "show", file).stdout) == ["1s", "750ms", "0s"]
 
 
 def test_another_route_to_a_failovers_first_pool_does_not_wait_for_its_settling(site):
