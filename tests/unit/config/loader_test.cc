@@ -133,12 +133,12 @@ TEST(Loader, OnDownWinsOverAutoEjectHosts) {
   EXPECT_EQ(model.pools[0].options.on_down, backend::OnDown::Keep);
 }
 
-TEST(Loader, PoolsThatOnlyRoutesNameDoNotWaitForLostServers) {
+TEST(Loader, PoolsThatOnlyRoutesNameWaitOnlyIfTheirKeysCanBeDiverted) {
   const std::string servers = "  servers:\n    - 10.0.0.1:11211:1\n";
   const std::string text = std::string(kMinimal) + "spare:\n  dialect: kvferry\n" + servers +
-                           "patient:\n  dialect: kvferry\n  restart_wait: 1s\n" + servers +
+                           "patient:\n  dialect: kvferry\n" + servers +
                            "kvferry:\n  routes:\n    - {name: r, listen: 127.0.0.1:22122, default: "
-                           "{failover: {children: [alpha, spare, patient]}}}\n";
+                           "{failover: {children: [alpha, patient, spare]}}}\n";
   const Model model = model_of(text);
   ASSERT_EQ(model.pools.size(), 3U);
   EXPECT_EQ(model.pools[0].options.restart_wait, Millis(1000));
