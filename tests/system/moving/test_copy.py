@@ -308,7 +308,8 @@ def test_a_cache_beside_a_ring_node_is_refused_only_if_the_node_keeps_its_keys_t
                          ids=["warmup", "levels"])
 def test_a_listener_with_a_warm_up_route_is_refused_because_it_lists_only_one_childs_keys(sides, route):
     warm, cold, other = sides.server(), sides.server(), sides.server()
-    pools = "".join("%s:\n  protocol: redis\n  servers: [%s]\n" % pair for pair in [("old", warm.address), ("new", cold.address)])
+    pools = "".join("%s: {protocol: redis, cache: true, servers: [%s]}\n" % pair
+                    for pair in [("old", warm.address), ("new", cold.address)])
     listener = sides.kvferry("kvferry:\n  routes:\n    - listen: 127.0.0.1:0\n      protocol: redis\n"
                              "      default: %s\n" % route + pools)
     send(warm, *strings(3))

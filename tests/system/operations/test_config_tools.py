@@ -103,8 +103,8 @@ kvferry:
         "old:": {rename: {from: "old:", to: "new:", child: two}}
         "half:": {split: {child_a: one, child_b: two, percent: 50}}
         "none:": {error: {text: closed}}
-one: {protocol: redis, servers: ["127.0.0.1:%d"]}
-two: {protocol: redis, servers: ["127.0.0.1:%d"]}
+one: {protocol: redis, cache: true, servers: ["127.0.0.1:%d"]}
+two: {protocol: redis, cache: true, servers: ["127.0.0.1:%d"]}
 """
 
 

@@ -5,7 +5,7 @@ import pytest
 from support.kvferry import one_worker, pool
 from support.process import wait_for
 
-CHECKS = {"check_interval": "20ms", "fall": 1, "on_down": "rehash"}
+CHECKS = {"cache": True, "check_interval": "20ms", "fall": 1, "on_down": "rehash"}
 REFUSAL = b"-UNAVAIL kvferry: could not connect to backend: credentials rejected (pool main)\r\n"
 
 

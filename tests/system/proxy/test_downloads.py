@@ -121,8 +121,9 @@ def test_clients_that_read_nothing_keep_the_limit_and_let_others_work(backend, k
 
 
 def start_route(kvferry, route, first, second, fields="children: [a, b]"):
-    pools = ["%s: {protocol: %s, timeout: 1h, servers: [%s]}\n" % (name, backend.protocol, backend.server.address)
+    pools = ["%s: {protocol: %s, cache: true, timeout: 1h, servers: [%s]}\n" % (name, backend.protocol, backend.server.address)
              for name, backend in (("a", first), ("b", second)) if backend]
+    fields += ", ttl: 3600" * route.startswith("all")
     return kvferry(limited(64, "protocol: %s, default: {%s: {%s}}" % (first.protocol, route, fields)) + "".join(pools))
 
 

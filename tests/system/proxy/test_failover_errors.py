@@ -13,8 +13,8 @@ FAILOVERS = ["{failover: {children: [a, b]}}", "{failover: {children: [a, b], mi
 
 def config(route: str, protocol: str, first: int, second: int, keys: str = "timeout: 20s") -> str:
     return ("kvferry:\n  workers: 1\n  routes:\n    - {listen: 127.0.0.1:0, protocol: %s, default: %s}\n" % (protocol, route)
-            + "a: {protocol: %s, %s, servers: [127.0.0.1:%d]}\n" % (protocol, keys, first)
-            + "b: {protocol: %s, timeout: 20s, servers: [127.0.0.1:%d]}\n" % (protocol, second))
+            + "a: {protocol: %s, cache: true, %s, servers: [127.0.0.1:%d]}\n" % (protocol, keys, first)
+            + "b: {protocol: %s, cache: true, timeout: 20s, servers: [127.0.0.1:%d]}\n" % (protocol, second))
 
 
 @pytest.mark.parametrize("route", FAILOVERS)

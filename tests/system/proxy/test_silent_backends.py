@@ -28,7 +28,7 @@ def start(kvferry, protocol, servers, **keys):
     return kvferry("kvferry:\n" + admin.settings + pool("main", entries, protocol=protocol, hash="murmur", **keys)), admin
 
 
-@pytest.mark.parametrize("keys", [{}, {"on_down": "rehash"}, {"check_interval": "1s", "fall": 1000}],
+@pytest.mark.parametrize("keys", [{}, {"cache": True, "on_down": "rehash"}, {"check_interval": "1s", "fall": 1000}],
                          ids=["plain", "ejecting", "checked"])
 @pytest.mark.parametrize("protocol", ["memcache", "redis"])
 def test_a_mistyped_port_is_down_until_a_server_answers_there(kvferry, memcached, redis_server, redis_wire, wire, protocol, keys):

@@ -82,7 +82,7 @@ def test_a_client_stays_on_the_target_of_ask_over_a_snapshot(kvferry, cluster):
 
 def test_a_pop_that_a_remaining_primary_does_not_give_up_is_not_repeated(kvferry, start):
     old, new = start("user default on nopass ~* &* +@all -client|unblock"), start()
-    grown = groups_config([[old], [new]])
+    grown = groups_config([[old], [new]], cache=True)
     assert connect(kvferry(grown)).value("MSET", *(word for number in range(100) for word in (number, 1))) == b"OK"
     key = new.run("RANDOMKEY")
     for node in (old, new):

@@ -42,7 +42,7 @@ def test_several_servers_refuse_them(kvferry, redis_server, redis_wire):
     proxy = kvferry(pool("main", ports[:1], protocol="redis"))
     client = redis_wire(proxy.port())
     assert [client.value("MULTI"), client.value("DBSIZE")] == [b"OK", b"QUEUED"]
-    proxy.reload(pool("main", ports, protocol="redis"))
+    proxy.reload(pool("main", ports, protocol="redis", cache=True))
     proxy.wait_log("configuration applied version=2")
     assert client.command("EXEC").startswith(b"-EXECABORT"), "the pool has grown since DBSIZE was queued"
     assert client.value("MULTI") == b"OK" and client.command("SAVE") == b"-ERR Command not allowed inside a transaction\r\n"

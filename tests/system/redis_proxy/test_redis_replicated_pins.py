@@ -55,7 +55,7 @@ def test_allsync_reports_a_child_that_missed_the_transaction(kvferry, servers, r
     client = redis_wire(kvferry(config(ROUTES["allsync"], servers)).port())
     servers[1].kill()
     assert client.value("WATCH", "n") == b"OK"
-    assert commit(client, "INCR", "n").startswith(b"-UNAVAIL")
+    assert b"has run on one child of the route, but another child answered: UNAVAIL" in commit(client, "INCR", "n")
 
 
 def test_a_watching_client_outlives_its_route(kvferry, servers, redis_wire):

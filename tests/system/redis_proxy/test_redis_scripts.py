@@ -234,7 +234,7 @@ def test_a_script_that_hangs_is_killed(kvferry, redis_server, redis_wire):
 
 
 def test_a_server_that_joins_gets_the_functions(kvferry, two, redis_server, redis_wire):
-    keys = {"port": free_port(), "sync_functions": True}
+    keys = {"port": free_port(), "sync_functions": True, "cache": True}
     proxy = kvferry(config(two, **keys), ports=[keys["port"]])
     client = redis_wire(keys["port"])
     client.value("FUNCTION", "LOAD", LIBRARY % ("lib", "hi", "hello"))

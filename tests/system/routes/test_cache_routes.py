@@ -193,10 +193,14 @@ def test_a_stale_item_is_not_copied_and_keeps_its_lease(routed):
 
 def test_a_cached_miss_lasts_until_its_refresh_or_a_write(routed):
     client, a, b = routed(LEVELS % ", miss_ttl: 100, miss_refresh: 4")
-    client.ask(b"get k\r\nmg k s O1\r\n", END + b"EN O1\r\n")
+    client.ask(b"get k\r\n", END)
+    wait_for(lambda: a.get("k"), 5, "the miss is cached")
+    client.ask(b"mg k s O1\r\n", b"EN O1\r\n")
     assert 0 < a.ttl("k") <= 100
     b.set("k")
-    assert [client.get("k") for _ in range(4)] == [None, None, None, b"v"]
+    assert [client.get("k") for _ in range(3)] == [None] * 3
+    wait_for(lambda: a.get("k") == b"v", 5, "the fourth cached miss is refreshed")
+    assert client.get("k") == b"v"
     client.ask(b"mg j\r\nadd j 0 0 6\r\nncache\r\n" + b"mg j v\r\n" * 2, b"EN\r\n" + STORED + b"VA 6\r\nncache\r\n" * 2)
 
 

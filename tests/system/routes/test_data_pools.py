@@ -101,6 +101,7 @@ REFUSED_MEMCACHED_ROUTES = [
 ]
 # `ttl` sets the expiry that the file names, and the other two reach no pool.
 OTHER_ROUTES = ["ttl: {child: data, ttl: 9000, mode: max}", "null: {}", "error: {text: closed}"]
+USER = ("named", "on", ">secret", "~*", "&*", "+@all")
 ADDRESSES = {"ONE": "127.0.0.1:1", "TWO": "127.0.0.1:2", "SEED": "127.0.0.1:3", "WATCHER": "127.0.0.1:4"}
 
 
@@ -246,16 +247,16 @@ class MemcachedWriter(Writer):
 def test_everything_else_keeps_each_acknowledged_write_through_outages(kvferry, redis_server, redis_wire, wire, tmp_path):
     authority, cases = Authority(tmp_path), settings()
     certificate = authority.issue("server")
-    servers = [redis_server("--appendonly", "yes", "--appenddirname", name, "--appendfsync", "no") for name in ("one", "two")]
+    servers = [redis_server("--appendonly", "yes", "--appenddirname", name, "--appendfsync", "no", "--user", *USER)
+               for name in ("one", "two")]
     with contextlib.ExitStack() as ends:
         cluster = ends.enter_context(RedisCluster(tmp_path, primaries=1))
         sentinel = ends.enter_context(SentinelSetup(tmp_path, down_after_ms=600_000))
         secure = redis_server("--tls-port", tls_port := free_port(), "--tls-cert-file", certificate.cert, "--tls-key-file",
                               certificate.key, "--tls-auth-clients", "no")
         all_servers = [*servers, secure, *cluster.primaries, sentinel.primary()]
-        for server in [*all_servers, *sentinel.running_sentinels()]:
-            with server.client() as direct:
-                direct.value("ACL", "SETUSER", "named", "on", ">secret", "~*", "&*", "+@all")
+        with sentinel.running_sentinels()[0].client() as direct:
+            direct.value("ACL", "SETUSER", *USER)
         cases["tls"] = "protocol: redis, servers: ['127.0.0.1:%d'], tls: {verify: none}" % tls_port
         names = [name for name in cases if name not in {*NEEDS_CACHE, *FOR_MEMCACHED, "dns+", "dnssrv+"}]
         routes = [("redis", route) for route in REDIS_ROUTES] + [("memcache", route) for route in MEMCACHED_ROUTES]

@@ -81,7 +81,7 @@ def test_the_embedded_store_can_be_the_first_level(kvferry, redis_server, redis_
     server = redis_server()
     client = redis_wire(kvferry(config("default: {%s}" % (LEVELS % ""), a="store", b=[server])).port())
     pipeline(client, SEED)
-    assert pipeline(client, ["GET s"] * 3) == [b"$1\r\n5\r\n"] * 3
+    assert [client.value("GET", "s") for _ in range(3)] == [b"5"] * 3
     assert calls_of(server, "get") == 1
     assert client.value("HGET", "h", "f") == b"1"
 
