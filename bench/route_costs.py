@@ -69,7 +69,8 @@ def start_pair(row: Row, is_redis: bool, ends: contextlib.ExitStack) -> list[Ser
         return Server(port, process)
 
     own, other = free_port(), free_port()
-    pools = "".join(pool(name, is_redis != ("bridge" in row.route)) for name in re.findall(r"\b[ab]\b", row.route))
+    names = re.findall(r"\b[ab]\b", row.route)
+    pools = "".join(pool(name, is_redis != ("bridge" in row.route)) + "  cache: true\n" for name in names)
     entry = f"{{listen: '127.0.0.1:{own}', protocol: {'redis' if is_redis else 'memcache'}, default: {row.route}}}"
     plain = pool("main", is_redis) + f"  listen: 127.0.0.1:{other}\n"
     return [start(own, f"kvferry:\n  workers: {row.workers}\n  routes: [{entry}]\n{pools}", program()),

@@ -143,7 +143,7 @@ TEST(Loader, PoolsThatOnlyRoutesNameWaitOnlyIfTheirKeysCanBeDiverted) {
   ASSERT_EQ(model.pools.size(), 3U);
   EXPECT_EQ(model.pools[0].options.restart_wait, Millis(1000));
   EXPECT_EQ(model.pools[1].options.restart_wait, Millis(0));
-  EXPECT_EQ(model.pools[2].options.restart_wait, Millis(1000));
+  EXPECT_EQ(model.pools[2].options.restart_wait, Millis(750));  // It ends before the timeout.
 }
 
 TEST(Loader, OpensSeveralListeners) {

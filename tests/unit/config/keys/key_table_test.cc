@@ -103,7 +103,7 @@ TEST(KeyTable, EveryChoiceIsAccepted) {
         continue;  // These change which other keys must be there.
       }
       const std::string text =
-          pool_for(key.info.name, "nutcracker") + line_of(key.info.name, choice);
+          pool_for(key.info.name, "nutcracker") + "  cache: true\n" + line_of(key.info.name, choice);
       EXPECT_TRUE(load_text("t.yml", text).model) << text;
     }
   }

@@ -156,7 +156,9 @@ TEST_F(BridgeTest, ServesClientsOfRedisFromMemcached) {
       {"exists k", "mg k\r\n", "EN\r\n", ":0\r\n"},
       {"incrby k 5", "ma k v N0 J5 D5 MI\r\n", "VA 2\r\n12\r\n", ":12\r\n"},
       {"decrby k -1", "ma k v N0 J1 D1 MI\r\n", "VA 1\r\n1\r\n", ":1\r\n"},
-      {"incrby k -5", "ma k v N0 J0 D5 MD\r\n", "VA 1\r\n0\r\n", ":0\r\n"},
+      {"incrby k -5", "", "x",
+       "-ERR kvferry: the bridge route refuses 'incrby', because memcached cannot count below 0; "
+       "keep this counter in Redis\r\n"},
       {"expire k 10", "touch k 10\r\n", "TOUCHED\r\n", ":1\r\n"},
       {"expire k 0", "delete k\r\n", "DELETED\r\n", ":1\r\n"},
       {"get k", "get k\r\n", "SERVER_ERROR busy\r\n",

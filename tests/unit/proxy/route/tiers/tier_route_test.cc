@@ -117,7 +117,7 @@ TEST_F(Tiers, AMoveDeletesItsKeyOnlyOnceTheCopyIsStored) {
   const test::Outcome& failed = client_.send(route, "mg k\r\n", route.mover_client());
   b_.answer(kOldItem);
   a_.answer("SERVER_ERROR out of memory\r\n");
-  EXPECT_TRUE(failed.bytes.starts_with("SERVER_ERROR cannot copy the key"));
+  EXPECT_TRUE(failed.bytes.starts_with("SERVER_ERROR the resize cannot copy the key"));
   EXPECT_EQ(b_.take(), once("mg k v f t\r\n"));
 
   const test::Outcome& moved = client_.send(route, "mg k\r\n", route.mover_client());
