@@ -65,7 +65,6 @@ std::vector<std::string> split_value(Encoding encoding, std::string_view bytes);
 /// Reverses split_value() for any value but a stream.
 std::string join_pieces(Encoding encoding, std::span<const std::string> pieces);
 
-
 // Returns the digest (a hash of the content) of a string with memcached's client `flags`. Like all
 // digests in this file, the result is never 0.
 std::uint64_t string_digest(std::string_view bytes, std::uint32_t flags) noexcept;

@@ -94,13 +94,6 @@ void StepRun::sleep(base::Millis duration) {
   setup().loop.timers().arm(timer_, setup().loop.now() + duration);
 }
 
-void StepRun::end_sleep() {
-  if (timer_.is_armed()) {
-    timer_.cancel();
-    on_awaited();
-  }
-}
-
 void StepRun::keep(std::size_t bytes) {
   kept_bytes_ += bytes;
   setup().host.on_kept(bytes);

@@ -62,8 +62,6 @@ class StepRun : public call::ReplySink {
   void end_hold() { hold_.reset(); }
   /// Delays the next step.
   void sleep(base::Millis duration);
-  /// Ends that delay, if the run is in one. It must not be called within a step.
-  void end_sleep();
 
   bool is_answered() const { return call_ == nullptr; }
   void answer(std::string_view bytes, memcache::ReplyCode code, call::Failure failure = {});
