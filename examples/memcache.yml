@@ -24,6 +24,7 @@ cache:
   preconnect: true
   check_interval: 1s
   on_down: rehash
+  delete_log: ./deletes  # The pool remembers here which keys it has diverted.
   server_failure_limit: 3
   server_retry_timeout: 5s
   on_partial: element

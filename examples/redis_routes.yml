@@ -21,6 +21,7 @@ main:
   hash: murmur
   hash_tag: "{}"
   check_interval: 1s
+  delete_log: ./deletes  # The pool remembers here which keys it has diverted.
   servers: ["127.0.0.1:6379 one"]
 next:
   protocol: redis

@@ -22,6 +22,7 @@ main:
   protocol: memcache
   hash: murmur
   check_interval: 1s
+  delete_log: ./deletes  # The pool remembers here which keys it has diverted.
   servers: ["127.0.0.1:11212 one"]
 other:
   protocol: memcache

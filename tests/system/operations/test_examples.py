@@ -48,7 +48,7 @@ def fixture_certificates(tmp_path_factory):
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_the_program_accepts(file, certificates):
     done = subprocess.run([kvferry_support.program(), "check", file], capture_output=True, text=True, timeout=60,
-                          cwd=certificates)
+                          cwd=certificates, env={**os.environ, "STATE_DIRECTORY": ""})  # A clone has none.
     assert done.returncode == 0, done.stdout + done.stderr
 
 

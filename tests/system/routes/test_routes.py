@@ -176,9 +176,9 @@ def test_the_end_with_requests_under_way(kvferry, fake_backend, route):
         assert proxy.process.child.wait(10) == 0
 
 
-def test_the_example(kvferry, memcached, wire):
+def test_the_example(kvferry, memcached, wire, tmp_path):
     servers = {11212: memcached(), 11213: memcached()}
-    text = EXAMPLE.read_text().replace("22122", "0")
+    text = EXAMPLE.read_text().replace("22122", "0").replace("./deletes", str(tmp_path / "deletes"))
     for port, server in servers.items():
         text = text.replace(str(port), str(server.port))
     proxy = kvferry(text)
