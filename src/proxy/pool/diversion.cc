@@ -40,6 +40,14 @@ KeyTreatment locate_copies(const Diversion& diversion, std::string_view key) {
   }
   if (found.is_settling && diversion.former != nullptr) {
     add_copy(found, server_in(diversion.former, key));
+    // Another proxy may use an unsettled server as the substitute, because it has not ejected it.
+    for (std::uint32_t other = 0;
+         other < diversion.is_unsettled.size() && found.copy_count < found.copy_list.size();
+         ++other) {
+      if (diversion.is_unsettled[other]) {
+        add_copy(found, other);
+      }
+    }
   }
   return found;
 }

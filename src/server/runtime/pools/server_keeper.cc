@@ -484,8 +484,11 @@ void ServerKeeper::follow_doubt(bool is_well) {
         prober_ == nullptr || prober_->is_unreachable() || !prober_->refusal().empty();
     is_suspect_ = is_suspect_ || is_refused || failed_checks_ > kLateChecksMax;
   }
+  // A server that has never answered may just be starting, but then it refuses connections.
+  const bool is_late = !is_well && prober_ != nullptr && prober_->error() &&
+                       prober_->error()->code() == base::ErrorCode::TimedOut;
   const bool was_doubted = is_doubted_;
-  const bool is_long = was_doubted || (is_suspect_ && health_->has_answered() &&
+  const bool is_long = was_doubted || (is_suspect_ && (health_->has_answered() || is_late) &&
                                        pool::may_be_diverted(options_, now - passed_at_));
   is_doubted_ = is_long && !is_well;
   if (is_long && (is_well || !was_doubted)) {

@@ -168,7 +168,7 @@ class Fleet {
     // Without `restart_wait`, the proxies may disagree about a shorter outage.
     const int wait = static_cast<int>(options_.restart_wait.count());
     const int least = wait != 0 ? 1 : (reach == Reach::Refuses ? 400 : 1100);
-    const int length = draw(least, are_short_ ? kShortOutageMillisMax : 3000 + wait);
+    const int length = draw(least, are_short_ ? kShortOutageMillisMax : 3000 + 3 * wait);
     const auto cut = [&](std::uint32_t server, int from) {
       after(from, [this, server, reach] { servers_.at(server).reach = reach; });
       after(from + length, [this, server] { servers_.at(server).reach = Reach::Answers; });
@@ -180,7 +180,8 @@ class Fleet {
     } else if (length > 2000 + wait) {
       // Each proxy runs again in time to notice the outage.
       for (Proxy& proxy : std::span(proxies_).first(static_cast<std::size_t>(draw(1, 3)))) {
-        after(begin + draw(0, length - 1300 - wait), [this, &proxy] { crash(proxy); });
+        after(begin + draw(length / 2 - 800, length - 1300 - wait),
+              [this, &proxy] { crash(proxy); });
       }
     }
     // One proxy has no clients during the outage, so only its checks can notice it.
@@ -261,9 +262,10 @@ class Fleet {
     kept.failed_checks = is_well ? 0 : kept.failed_checks + 1;
     kept.is_suspect = kept.is_suspect || (!is_well && (is_refused || kept.failed_checks > 1));
     const bool was_doubted = kept.is_doubted;
-    const bool is_long = was_doubted || (without_ != Without::Doubt && kept.is_suspect &&
-                                         kept.health->has_answered() &&
-                                         may_be_diverted(options_, now_ - kept.passed_at));
+    const bool is_long =
+        was_doubted || (without_ != Without::Doubt && kept.is_suspect &&
+                        (kept.health->has_answered() || (!is_well && !is_refused)) &&
+                        may_be_diverted(options_, now_ - kept.passed_at));
     kept.is_doubted = is_long && !is_well;
     if (is_long && (is_well || !was_doubted)) {
       doubt(proxy, kept);
@@ -420,7 +422,7 @@ class Fleet {
       return;
     }
     // Some keys are written so rarely that only one proxy remembers them in an outage.
-    if (draw(0, key.back() < '3' ? 49 : 4) != 0) {
+    if (draw(0, key.back() < '5' ? 99 : 4) != 0) {
       read(proxy, made);
     } else {
       made->version = draw(0, 4) == 0 ? 0 : ++last_version_;
