@@ -102,7 +102,8 @@ TEST(KeyTable, EveryChoiceIsAccepted) {
           choice == "mcrouter_crc32" || choice == "refuse") {
         continue;  // These change which other keys must be there.
       }
-      const std::string text = pool_for(key.info.name, "nutcracker") + "  cache: true\n" +
+      const std::string text = pool_for(key.info.name, "nutcracker") +
+                               (key.info.name.starts_with("durable") ? "" : "  cache: true\n") +
                                line_of(key.info.name, choice);
       EXPECT_TRUE(load_text("t.yml", text).model) << text;
     }
