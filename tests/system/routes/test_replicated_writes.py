@@ -69,6 +69,14 @@ def test_nothing_that_the_route_writes_outlives_its_ttl(redis_route, route):
         assert direct.value("TTL", "short") <= 50 < 500 < direct.value("TTL", "long")
 
 
+@pytest.mark.parametrize("route", ["{allsync: {children: [a, b], ttl: 600}}", "{warmup: {cold: a, warm: b, ttl: 600}}",
+                                   "{ttl: {child: a, ttl: 600, mode: max}}"])
+def test_the_ttl_does_not_lengthen_the_window_of_a_rate_limit(redis_route, route):
+    client = redis_route(route).client
+    assert pipeline(client, "INCR n", "EXPIRE n 50 nx", "INCR n", "PEXPIRE n 90000 NX", "EXPIRE n 9000 NX") == [1, 1, 2, 0, 0]
+    assert 0 < client.value("TTL", "n") <= 50
+
+
 @pytest.mark.parametrize("kind", [*KINDS, "allasync"])
 def test_no_memcached_item_outlives_the_ttl(memcached_route, kind):
     routed = memcached_route("{%s: {children: [a, b], ttl: 600}}" % kind)

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "core/base/instant.h"
+#include "core/base/text.h"
 #include "core/protocol/redis_commands/command_errors.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_traits.h"
@@ -107,8 +108,14 @@ bool RedisTtlRoute::edit(const redis::Request& request) {
     }
     at = options.expiry_at;
     is_millis = !options.form->is_in_seconds;
-  } else if (!command.has(redis::Trait::SetsWithTtl) &&
-             ((command.id != Id::Expire && command.id != Id::Pexpire) || request.arg_count != 3)) {
+  } else if (command.id == Id::Expire || command.id == Id::Pexpire) {
+    // NX would find the route's own limit, and a counter would then outlive its window.
+    const bool is_first = request.arg_count == 4 && base::equals_any_case(request.args[3], "nx");
+    if (is_first ? !edited_.splice(3, 1, std::to_array<std::string_view>({"LT"}))
+                 : request.arg_count != 3) {
+      return false;
+    }
+  } else if (!command.has(redis::Trait::SetsWithTtl)) {
     return false;
   }
   const std::int64_t limit = is_millis ? ttl_ * 1000 : ttl_;
