@@ -358,6 +358,7 @@ def test_a_check_counts_the_keys_and_changes_nothing(kvferry, resizing, protocol
     done = run(*resize.arguments("--check"))
     moving = run("explain", "-c", resize.folder / "new.yml", "--tsv", *KEYS).stdout.split().count("c")
     assert done.returncode == 0 and "%% of the keys will move: %d of 60\n" % moving in done.stdout, done
+    assert "no obstacle" in done.stdout
     assert [protocol.stored(server) for server in servers] == stored and not resize.state.exists()
     servers[2].kill()
     done = run(*resize.arguments("--check"))

@@ -6,16 +6,10 @@
 #include <optional>
 #include <tuple>
 
+#include "core/base/resources/size_text.h"
 #include "core/request/route_reply.h"
 
 namespace kvferry::cli {
-namespace {
-
-std::string mebibytes_text(std::uint64_t bytes) {
-  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1U << 20U));
-}
-
-}  // namespace
 
 std::string find_lack_of_room(const route::KeyCounts& counts, const ServerSurvey& survey) {
   std::map<std::string, std::uint64_t> arriving;
@@ -29,7 +23,7 @@ std::string find_lack_of_room(const route::KeyCounts& counts, const ServerSurvey
       lines += fmt::format(
           "server {} would get keys of {}, and has room for {}; raise its memory limit, or keep "
           "more servers\n",
-          server.label, mebibytes_text(arriving[identity]), mebibytes_text(room));
+          server.label, base::size_text(arriving[identity]), base::size_text(room));
     }
   }
   return lines;
@@ -48,7 +42,7 @@ std::string find_oversized_keys(const route::KeyCounts& counts, const ServerSurv
         flow.largest_bytes > limit) {
       lines += fmt::format(
           "server {} has a key of {}, and only {} can move to server {}; {}\n", from->second.label,
-          mebibytes_text(flow.largest_bytes), mebibytes_text(limit), to->second.label,
+          base::size_text(flow.largest_bytes), base::size_text(limit), to->second.label,
           item_max ? "raise that server's item size with -I"
                    : "find it with `redis-cli --memkeys`, and shrink or delete it");
     }

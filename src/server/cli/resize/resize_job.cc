@@ -300,6 +300,9 @@ void ResizeJob::follow_count(const ServerSurvey& survey) {
                       server));
     }
     const std::string obstacles = refusals(counts, survey) + concerns(counts, survey);
+    if (doubt.empty() && obstacles.empty()) {
+      say("the check has found no obstacle");
+    }
     end(doubt.empty() ? obstacles : doubt);
   }
 }
@@ -371,12 +374,14 @@ bool ResizeJob::awaits_eviction_answer(const ServerSurvey& survey) {
 std::string ResizeJob::doubt_about(const route::KeyCounts& counts) const {
   const ResizeFiles& files = setup_.plan.files();
   const std::string advice = fmt::format(
-      "Check that the proxies run with {}. If a resize was interrupted, continue it with its "
-      "--state file, which is not {}.",
+      "Check that the proxies run with {}. If a resize was interrupted, name its state file "
+      "with --state, because {} does not record it.",
       files.old_path, setup_.state.path());
   if (counts.on_added != 0) {
-    return fmt::format("the servers that {} adds are not empty: they have {} keys. {}",
-                       files.new_path, counts.on_added, advice);
+    return fmt::format(
+        "the servers that {} adds are not empty: their count of keys is {}. Empty them if nothing "
+        "needs those keys. {}",
+        files.new_path, counts.on_added, advice);
   }
   // An interrupted resize has left the servers without other clients.
   const std::uint64_t plausible =
