@@ -14,12 +14,12 @@ bool is_below(Use use) {
   return use.route != nullptr && use.route->kind == Kind;
 }
 
-/// A `null` route answers in place of the data, so it is no way to the same keys.
 bool is_failed_over(Use use) {
-  if (!is_below<RouteKind::Failover>(use)) {
-    return false;
-  }
-  return !use.route->failover.has_same_data ||
+  return is_below<RouteKind::Failover>(use) && !use.route->failover.has_same_data;
+}
+
+bool is_failed_over_to_null(Use use) {
+  return is_below<RouteKind::Failover>(use) &&
          std::ranges::contains(use.route->children, RouteKind::Null, &route::RouteSpec::kind);
 }
 
@@ -33,15 +33,17 @@ bool is_hidden_level(Use use) {
 }
 
 constexpr std::string_view kToSurvive =
-    "Sentinel, a Redis Cluster or a ring lets data survive a failure";
+    "remove it, and use Sentinel, a Redis Cluster or a ring, which let data survive a failure";
 constexpr std::string_view kToMove = "`kvferry pool resize` or `kvferry copy` moves data";
 constexpr std::string_view kSameData =
-    "a `failover` with `same_data: true` chooses among several ways to the same keys";
+    "a `failover` with `same_data: true` and `shuffle: true` chooses among several ways to the "
+    "same keys";
 constexpr std::string_view kSecondHome = "gives keys a second home";
 constexpr std::string_view kCopies = "keeps copies of a key that can differ";
 
 constexpr CacheNeed kNeeds[] = {
-    {"on_down", "`on_down: next`, `rehash` or `pool`", "diverts a failed server's keys", kToSurvive,
+    {"on_down", "ejection (`auto_eject_hosts`, or `on_down: next`, `rehash` or `pool`)",
+     "diverts a failed server's keys", kToSurvive,
      [](Use use) { return use.pool != nullptr && backend::diverts_keys(*use.pool); }},
     {"gutter", "the `gutter` of another pool", "expires and deletes keys", kToSurvive,
      [](Use use) { return use.is_gutter; }},
@@ -66,10 +68,12 @@ constexpr CacheNeed kNeeds[] = {
      [](Use use) {
        return use.pool != nullptr && use.pool->on_partial == backend::OnPartial::Null;
      }},
-    {"failover", "`failover` without `same_data`, or with a `null` child", kSecondHome,
+    {"failover", "`failover` without `same_data`", kSecondHome,
      "Sentinel, a Redis Cluster or a ring lets data survive a failure, and `same_data: true` is "
      "for children that lead to the same keys",
      is_failed_over},
+    {"failover", "`failover` with a `null` child", "hides keys", "remove that child",
+     is_failed_over_to_null},
     {"zfailover", "`zfailover`", kSecondHome, kToSurvive, is_below<RouteKind::ZoneFailover>},
     {"random", "`random`", kSecondHome, kSameData, is_below<RouteKind::Random>},
     {"allsync", "`allsync`", kCopies, kToSurvive, is_below<RouteKind::AllSync>},

@@ -1,6 +1,7 @@
 #include "config/pools/diversion_rules.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <vector>
 
 namespace kvferry::config {
@@ -75,6 +76,30 @@ void add_failover(const RouteSpec& spec, bool is_redis, const std::string& pool,
   }
 }
 
+bool shares_database(const backend::PoolOptions& left, const backend::PoolOptions& right) {
+  const auto is_same = [](const placement::ServerOptions& one,
+                          const placement::ServerOptions& other) {
+    return one.host == other.host && one.port == other.port;
+  };
+  return left.redis.db_base == right.redis.db_base &&
+         std::ranges::find_first_of(left.servers, right.servers, is_same) != left.servers.end();
+}
+
+void refuse_flush_of_data(const Model& model, const PoolConfig& flushed, ProblemList& problems) {
+  for (const PoolConfig& other : model.pools) {
+    if (!other.holds_cache() && shares_database(flushed.options, other.options)) {
+      problems.add({.code = "E-data",
+                    .where = flushed.where,
+                    .pool = flushed.name,
+                    .key = "on_return",
+                    .message = fmt::format("'on_return: flush' would empty pool '{}', which holds "
+                                           "data in the same server and database",
+                                           other.name),
+                    .hint = "give the cache another 'redis_db', or remove the setting"});
+    }
+  }
+}
+
 }  // namespace
 
 bool is_diverted_by_ejection(const PoolConfig& pool) {
@@ -115,6 +140,9 @@ void settle_diversions(Model& model, const std::set<std::string, std::less<>>& d
         options.restart_wait =
             std::clamp(*limit - kFailoverMargin, base::Millis(0), options.restart_wait);
       }
+    }
+    if (options.on_return == backend::OnReturn::Flush) {
+      refuse_flush_of_data(model, pool, problems);
     }
     if (options.delete_log.is_on() && pool.has_topology() && !diversion.is_on()) {
       problems.add(

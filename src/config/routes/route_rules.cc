@@ -171,7 +171,8 @@ class RouteRules {
   }
 
   void require_memcache(bool is_used, std::string_view key) {
-    require(!is_used || !draft_.is_redis, key, "is for entries with protocol: memcache");
+    require(!is_used || !draft_.is_redis, key, "is for entries with protocol: memcache",
+            "remove it");
   }
 
   void require_key_text(std::string_view text, std::string_view key) {

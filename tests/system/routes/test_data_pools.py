@@ -164,7 +164,7 @@ def test_a_setting_that_needs_a_cache_is_refused_with_the_line_that_loads_it(tmp
         [error] = errors_of(text, tmp_path)
         assert error["code"] == "E-data" and "pool 'tested' holds data" in error["message"], name
         assert "'cache: true'" in error["hint"] and "otherwise" in error["hint"]
-        assert errors_of(text.replace("tested: {", "tested: {cache: true, delete_log_size: 1mb, "), tmp_path) == [], name
+        assert errors_of(text.replace("tested: {", "tested: {cache: true, redis_db: 1, "), tmp_path) == [], name
     for name in FOR_MEMCACHED:
         assert errors_of(pool_text("tested", cases[name], tmp_path), tmp_path), name
     [error] = errors_of(routes_text([], tmp_path) + pool_text(
@@ -181,6 +181,14 @@ def test_a_route_that_needs_a_cache_is_refused_with_the_line_that_loads_it(tmp_p
             assert all(("'cache: true'" in each["hint"]) != ("'durable'" in each["message"]) for each in errors)
             caches = re.sub(r", durable: [^}]*", "", re.sub(r"(?m)^(data|same): \{", r"\1: {cache: true, ", text))
             assert errors_of(caches, tmp_path) == [], route
+
+
+def test_a_cache_cannot_flush_the_database_of_a_data_pool(tmp_path):
+    text = ("jobs: {listen: '127.0.0.1:22121', protocol: redis, servers: ['127.0.0.1:6379', '127.0.0.1:6380']}\n"
+            "pages: {listen: '127.0.0.1:22122', protocol: redis, cache: true, on_return: flush, servers: ['127.0.0.1:6380']}\n")
+    [error] = errors_of(text, tmp_path)
+    assert "would empty pool 'jobs'" in error["message"] and "redis_db" in error["hint"]
+    assert errors_of(text.replace("cache: true", "cache: true, redis_db: 1"), tmp_path) == []
 
 
 @pytest.mark.parametrize("route", ["allsync: {children: [spare, spare]}", "warmup: {cold: spare, warm: {null: {}}}"])
