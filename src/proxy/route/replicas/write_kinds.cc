@@ -15,6 +15,9 @@ namespace kvferry::route {
 
 WriteKind write_kind_of(const request::RedisCommandOrBlock& ask) {
   using redis::Id;
+  if (ask.request == nullptr) {
+    return WriteKind::Other;
+  }
   switch (ask.command().id) {
     case Id::Del:
     case Id::Unlink:
