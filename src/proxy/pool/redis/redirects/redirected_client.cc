@@ -117,7 +117,7 @@ void RedirectedClient::check(TrackedCall& tracked) {
   const base::SteadyTime now = home_.now();
   if (tracked.state == TrackedCall::State::Unverified) {
     if (tracked.cut_at || !home_.routes_.is_listed(*tracked.node)) {
-      end_unverified(tracked);
+      verify_by_slot_map(tracked);
       return;
     }
     tracked.state = TrackedCall::State::Probing;

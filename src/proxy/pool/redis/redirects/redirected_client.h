@@ -119,6 +119,7 @@ class RedirectedClient final : private call::ReplySink, private call::ReplySourc
   call::Flow spool(TrackedCall& tracked, std::string_view bytes);
   /// Ends a call that did not run: with its own error if a client may see that, else with `reason`.
   void give_up(TrackedCall& tracked, std::string_view reason);
+  void verify_by_slot_map(TrackedCall& tracked);
   void end_unverified(TrackedCall& tracked);
   void fail(TrackedCall& tracked, std::string_view reason, bool may_have_run);
   void answer_error(TrackedCall& tracked, const std::string& error, call::Failure failure);

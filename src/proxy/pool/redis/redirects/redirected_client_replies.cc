@@ -110,8 +110,20 @@ void RedirectedClient::on_declined(TrackedCall& tracked) {
 }
 
 void RedirectedClient::on_probed(TrackedCall& tracked, const ReplyPart& part) {
-  if (!part.failure && part.is_first && is_followed(home_.options(), tracked, part.bytes)) {
+  if (part.failure) {
+    verify_by_slot_map(tracked);
+  } else if (part.is_first && is_followed(home_.options(), tracked, part.bytes)) {
     tracked.error = part.bytes;
+    plan(tracked);
+  } else {
+    end_unverified(tracked);
+  }
+}
+
+/// Decides about the redirect of a script whose node cannot be asked.
+void RedirectedClient::verify_by_slot_map(TrackedCall& tracked) {
+  const bool is_moved = backend::parse_redirect(tracked.error).kind == Redirect::Kind::Moved;
+  if (is_moved && owner_of(tracked) != tracked.node) {
     plan(tracked);
   } else {
     end_unverified(tracked);

@@ -85,6 +85,18 @@ TEST_P(RedirectCommandsTest, AScriptFollowsOnlyARedirectThatItsNodeConfirms) {
   expect_reply(real, ":5\r\n");
 }
 
+TEST_P(RedirectCommandsTest, ANewSlotMapConfirmsTheRedirectOfAScript) {
+  publish({0}, {1});
+  const Words eval = {"EVAL", "script", "1", "a"};
+  Outcome& script = run(eval);
+  expect_received(0, resp(eval));
+  publish({1}, {0});
+  answer(0, redirect("MOVED", 1));
+  expect_received(1, resp(eval));
+  answer(1, ":5\r\n");
+  expect_reply(script, ":5\r\n");
+}
+
 INSTANTIATE_TEST_SUITE_P(Engines, RedirectCommandsTest, testing::ValuesIn(test::kEngines),
                          test::name_of);
 
