@@ -11,6 +11,7 @@ from support.fleet_proxy import block, receive
 from support.ports import free_port
 from support.process import wait_for
 from support.redis import ReplyError
+from support.redis_cluster import RedisCluster, slot_of
 from support.redis_node import SETTLE_SECONDS, RedisNode
 
 RENEWED = "connecting to its address again"
@@ -32,18 +33,24 @@ class Service:
 
     def __init__(self, cleanup, target):
         self.target = target
+        self.redirected = set()  # The connections on which INCR gets MOVED with the service's address.
+        self.connections = set()
         backend = FakeBackend(self._forward)
         cleanup.add(backend.stop)
         self.address = "127.0.0.1:%d" % backend.port
 
     def _forward(self, connection):
         client = connection.socket
+        self.connections.add(client)
         with contextlib.suppress(OSError, ValueError), socket.create_connection(("127.0.0.1", self.target.port)) as server:
             while True:
                 sender = select.select([client, server], [], [])[0][0]
                 if not (data := sender.recv(1 << 16)):
                     return
-                (server if sender is client else client).sendall(data)
+                if sender in self.redirected and b"INCR" in data:
+                    client.sendall(b"-MOVED %d %s\r\n" % (slot_of("visits"), self.address.encode()))
+                else:
+                    (server if sender is client else client).sendall(data)
 
 
 @pytest.fixture(name="pair")
@@ -91,6 +98,17 @@ def test_writes_reach_the_new_primary(kvferry, redis_wire, pair, form, write):
     switch(old, new)
     wait_written(client, WRITES[write], new)
     assert client.value("GET", "k") == b"v" and "is a read-only replica" not in proxy.log()
+
+
+def test_a_redirect_to_the_same_address_opens_a_new_connection(kvferry, redis_wire, tmp_path, cleanup):
+    with RedisCluster(tmp_path, primaries=1) as cluster:
+        service = Service(cleanup, cluster.primaries[0])
+        host, port = service.address.split(":")
+        cluster.primaries[0].run("CONFIG", "SET", "cluster-announce-ip", host, "cluster-announce-port", port)
+        client = redis_wire(kvferry(redis_pool(protocol="redis_cluster", servers=[service.address])).port())
+        assert client.value("INCR", "visits") == 1
+        service.redirected = set(service.connections)
+        wait_for(lambda: client.value("INCR", "visits") == 2, SETTLE_SECONDS, "a write gets through")
 
 
 def test_the_error_of_a_script_counts_in_the_words_of_redis_6(kvferry, redis_wire, pair):

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <fmt/format.h>
 #include <utility>
 
 #include "core/protocol/resp/request_writer.h"
@@ -25,6 +26,16 @@ std::optional<topology::Role> role_in(backend::Replies replies) {
   return parsed ? std::optional(*parsed) : std::nullopt;
 }
 
+/// With `rewrite` or `prefer`, only a node's point_label has the address that it announces.
+bool is_moved_to(const placement::ServerOptions& server, std::string_view error) {
+  const backend::Redirect redirect = backend::parse_redirect(error);
+  const bool is_own_host = redirect.host.empty() || redirect.host == server.host;
+  return redirect.kind == backend::Redirect::Kind::Moved &&
+         ((is_own_host && redirect.port == server.port) ||
+          (!redirect.host.empty() &&
+           server.point_label == fmt::format("{}:{}", redirect.host, redirect.port)));
+}
+
 }  // namespace
 
 void DemotionCheck::take_over(const DemotionCheck& before) {
@@ -44,10 +55,10 @@ DemotionCheck::Server& DemotionCheck::server_of(const std::string& label) {
 
 void DemotionCheck::on_error(const pool::PoolSnapshot& snapshot, const std::string& label,
                              std::string_view error) {
-  // Sentinels and cluster nodes announce each server's own address.
-  const backend::TopologyKind kind = options_.topology.kind;
-  if (kind == backend::TopologyKind::Cluster || kind == backend::TopologyKind::Sentinel ||
-      backend::replica_refusal(error).empty()) {
+  // Sentinels announce each server's own address.
+  const bool is_cluster = options_.topology.kind == backend::TopologyKind::Cluster;
+  if (options_.topology.kind == backend::TopologyKind::Sentinel ||
+      (!is_cluster && backend::replica_refusal(error).empty())) {
     return;
   }
   const auto& listed = snapshot.options.servers;
@@ -58,12 +69,18 @@ void DemotionCheck::on_error(const pool::PoolSnapshot& snapshot, const std::stri
   std::erase_if(servers_,
                 [&](const auto& entry) { return index_of(entry.first) == listed.size(); });
   const std::size_t index = index_of(label);
-  if (index >= snapshot.shard_count() || !snapshot.addresses[index].is_set()) {
+  if (index >= snapshot.shard_count() || !snapshot.addresses[index].is_set() ||
+      (is_cluster && !is_moved_to(listed[index], error))) {
     return;
   }
   Server& server = server_of(label);
-  if (server.connection == nullptr && context_.loop.now() >= server.next_check_at) {
-    server.next_check_at = context_.loop.now() + kDemotionCheckInterval;
+  if (server.connection != nullptr || context_.loop.now() < server.next_check_at) {
+    return;
+  }
+  server.next_check_at = context_.loop.now() + kDemotionCheckInterval;
+  if (is_cluster) {
+    renew(server, "backend has answered MOVED with its own address; connecting to it again");
+  } else {
     ask(server, {snapshot.addresses[index], snapshot.tls_of(index), listed[index].host,
                  backend::greeting_of(snapshot.options, listed[index])});
   }
@@ -108,11 +125,14 @@ void DemotionCheck::on_role(Server& server, std::optional<topology::Role> role) 
   if (role == topology::Role::Replica) {
     return;
   }
-  ++server.generation;
   server.next_check_at =
       context_.loop.now() + (role ? kDemotionCheckInterval : kBlindDemotionCheckInterval);
-  context_.log.write(base::LogLevel::Notice, "pool",
-                     "backend has answered READONLY; connecting to its address again",
+  renew(server, "backend has answered READONLY; connecting to its address again");
+}
+
+void DemotionCheck::renew(Server& server, std::string_view notice) {
+  ++server.generation;
+  context_.log.write(base::LogLevel::Notice, "pool", notice,
                      {{"pool", options_.name}, {"backend", server.label}});
   context_.publish();
 }

@@ -4,6 +4,7 @@
 // become a replica. After a READONLY, a new connection therefore asks for the role. Only if that is
 // a primary's, or cannot be learned, does the server get a new generation, which makes every worker
 // connect again. A pool that really has a replica thus keeps its subscribers and blocked clients.
+// A managed cluster says the same with a MOVED that names the server's own address.
 //
 // Threads: control.
 #pragma once
@@ -38,7 +39,7 @@ class DemotionCheck {
 
   /// Keeps the generations of the same pool from before a reload.
   void take_over(const DemotionCheck& before);
-  /// The server called `label` has replied with `error`. Only a replica's READONLY starts a check.
+  /// The server called `label` has replied with `error`. Only those two errors have an effect.
   void on_error(const pool::PoolSnapshot& snapshot, const std::string& label,
                 std::string_view error);
   std::uint32_t generation(const std::string& label) const;
@@ -58,11 +59,12 @@ class DemotionCheck {
   void ask(Server& server, const backend::Endpoint& endpoint);
   /// `role` is empty if the server does not tell it.
   void on_role(Server& server, std::optional<topology::Role> role);
+  void renew(Server& server, std::string_view notice);
   void advise(const std::string& label);
 
   const KeeperContext& context_;
   const backend::PoolOptions& options_;
-  std::map<std::string, Server> servers_;  // By label; only those that have answered READONLY.
+  std::map<std::string, Server> servers_;  // By label; only those that have sent such an error.
   bool has_advised_ = false;
 };
 

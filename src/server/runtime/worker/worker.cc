@@ -27,6 +27,8 @@ constexpr base::Millis kHouseKeeping{1000};
 
 /// The log shows this much of an unexpected reply.
 constexpr std::size_t kEvidenceBytesMax = 80;
+/// A redirect with the longest host name fits.
+constexpr std::size_t kRedirectBytesMax = 300;
 
 /// At most this many hosts are logged for using the binary protocol.
 constexpr std::size_t kBinaryHostsMax = 1000;
@@ -316,7 +318,7 @@ void Worker::on_connection_lost(const backend::PoolOptions& pool,
 void Worker::on_layout_outdated(const backend::PoolOptions& pool,
                                 const placement::ServerOptions& server, std::string_view error) {
   setup_.host->on_layout_outdated(pool.name, server.label,
-                                  std::string(error.substr(0, kEvidenceBytesMax)));
+                                  std::string(error.substr(0, kRedirectBytesMax)));
 }
 
 void Worker::on_backend_failure(const backend::PoolOptions& pool,
