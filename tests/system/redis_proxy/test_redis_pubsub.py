@@ -4,7 +4,9 @@ import random
 import re
 import select
 import subprocess
+import sys
 import threading
+import time
 import urllib.request
 from pathlib import Path
 
@@ -13,8 +15,8 @@ import redis
 
 from support.kvferry import one_worker, pool, store
 from support.ports import free_port
-from support.process import wait_for
-from support.redis import RedisWire, request, value_of
+from support.process import Process, wait_for
+from support.redis import RedisServer, RedisWire, request, value_of
 
 SCRIPTS = Path(__file__).resolve().parents[1] / "clients"
 HEARD_SECONDS = 20
@@ -262,15 +264,54 @@ def test_a_server_dies_and_comes_back(kvferry, redis_server, redis_wire, cleanup
     assert metric(admin, "kvferry_pubsub_gaps_total") == workers
 
 
-def test_who_subscribes_while_a_server_is_away_is_told(kvferry, redis_server, redis_wire):
+def test_who_subscribes_while_a_server_is_away_loses_the_connection(kvferry, redis_server, redis_wire):
     server = redis_server()
     port = kvferry(redis_pool([server], timeout=500)).port()
-    client = redis_wire(port)
-    server.freeze()
-    assert client.command("SUBSCRIBE", "a", "b").startswith(b"-TIMEOUT kvferry: no answer within 500 ms")
-    server.kill()  # It stays frozen, because a late confirmation would let the next SUBSCRIBE succeed.
-    wait_for(lambda: client.command("SUBSCRIBE", "a", "b").startswith(b"-UNAVAIL kvferry: "), 5, "the loss is noticed")
-    client.expect_in_step()
+    for outage in (server.freeze, server.kill):
+        outage()
+        client = redis_wire(port)
+        client.send(request("PING") + request("SUBSCRIBE", "a", "b"))
+        assert client.receive_reply() == b"+PONG\r\n"
+        client.expect_closed()
+
+
+@pytest.mark.parametrize("is_proxied", [False, True], ids=["direct", "proxied"])
+def test_libraries_hear_again_after_their_server_has_restarted(kvferry, tmp_path, cleanup, is_proxied):
+    assert (SCRIPTS / "node_modules").exists(), "run `npm ci` in tests/system/clients"
+    server = RedisServer(tmp_path)
+    cleanup.add(server.stop)
+    port = kvferry(redis_pool([server], restart_wait="100ms")).port() if is_proxied else server.port
+    listeners = [Process([*words, port], tmp_path / ("listener%d.log" % number), cwd=SCRIPTS) for number, words in enumerate(
+        (["node", "subscriber.js", "ioredis"], ["node", "subscriber.js", "redis"], [sys.executable, "subscriber.py"]))]
+    for listener in listeners:
+        cleanup.add(listener.kill)
+
+    def is_heard(at, text):
+        with at.client() as publisher:
+            publisher.value("PUBLISH", "news", text)
+        return all(text in listener.log.read_text() for listener in listeners)
+
+    wait_for(lambda: is_heard(server, "heard-before"), 30, "all libraries hear")
+    server.stop()
+    time.sleep(2)  # The outage outlasts restart_wait and the libraries' first attempts.
+    again = RedisServer(tmp_path, port=server.port)
+    cleanup.add(again.stop)
+    wait_for(lambda: is_heard(again, "heard-after"), 30, "all libraries hear again")
+
+
+def test_closed_subscribers_eject_no_server(kvferry, redis_server, redis_wire):
+    servers = [redis_server(), redis_server()]
+    port = kvferry(redis_pool(servers, cache=True, on_down="next", restart_wait="0s")).port()
+    client, keys = redis_wire(port), ["key:%d" % number for number in range(50)]
+    assert all(client.value("SET", key, 1) == b"OK" for key in keys)
+    subscribers = [redis_wire(port) for _ in range(8)]
+    for subscriber in subscribers:
+        subscribe(subscriber, "news")
+    with servers[0].client() as direct:
+        assert direct.value("CLIENT", "KILL", "TYPE", "pubsub") == len(subscribers)
+    for subscriber in subscribers:
+        subscriber.expect_closed()
+    assert all(client.value("GET", key) == b"1" for _ in range(10) for key in keys)
 
 
 # Reloads.

@@ -6,7 +6,7 @@ from support import redis_programs
 from support.caching_client import CachingClient
 from support.ports import free_port
 from support.process import wait_for
-from support.redis import ReplyError, request, value_of
+from support.redis import request, value_of
 from support.redis_route_files import config, transact
 from support.workloads import reload_and_wait
 
@@ -259,7 +259,8 @@ def test_a_subscriber_learns_that_its_server_is_gone(kvferry, redis_server, redi
     server.kill()
     subscriber.expect_closed()
     client = redis_wire(port)
-    assert isinstance(client.value("SUBSCRIBE", "news"), ReplyError) and client.value("PING") == b"PONG"
+    client.send(request("SUBSCRIBE", "news"))
+    client.expect_closed()
 
 
 def test_channels_of_the_embedded_store(kvferry, redis_wire):

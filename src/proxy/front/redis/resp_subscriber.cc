@@ -8,6 +8,7 @@
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
+#include "core/request/remote_failure.h"
 #include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
@@ -306,7 +307,10 @@ void RespSubscriber::on_joined(const call::Channel& channel) {
 void RespSubscriber::on_subscribed(std::string_view error) {
   // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
-  text.append(error);
+  // Libraries repeat a subscription after a lost connection, but never after an error.
+  const call::FailureKind cause = request::remote_failure_of(error).kind;
+  const bool is_outage = cause == call::FailureKind::Down || cause == call::FailureKind::Timeout;
+  text.append(is_outage ? "" : error);
   if (session_.is_open() && !text.empty()) {
     session_.replies().write(text);
   }
@@ -320,6 +324,9 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   is_waiting_ = false;
   awaited_charge_.set(0);
   session_.unhold(SessionPort::kHub);
+  if (is_outage) {
+    session_.end();
+  }
 }
 
 void RespSubscriber::unsubscribe(ChannelKind kind, Names names, std::string& text) {

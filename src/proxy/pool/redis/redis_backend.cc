@@ -88,10 +88,6 @@ void RedisBackend::shut() {
 
 void RedisBackend::note_failure(const backend::Failure& failure) {
   events_.on_backend_failure(*setup_.options, setup_.server, failure);
-  if (backend::speaks_against_server(*setup_.options, failure) &&
-      setup_.health->on_failure(loop_.now(), backend::diversion_delay(*setup_.options))) {
-    events_.on_backend_down(*setup_.options, setup_.server);
-  }
 }
 
 void RedisBackend::note_well() {

@@ -72,7 +72,9 @@ class RedisBackend {
     }
   }
 
-  /// Connections outside the lanes use these to connect, and to report to the server's health.
+  /// Connections outside the lanes use these to connect, and to report on the server. Their
+  /// failures are logged, but eject no server, because a healthy one closes all its slow
+  /// subscribers at once.
   const backend::Backend::Setup& setup() const { return setup_; }
   void note_failure(const backend::Failure& failure);
   void note_well();
