@@ -15,6 +15,11 @@ static int set_pairs(void *context, void **words, int count) {
   return reply_with_text(context, "OK");
 }
 
+/* STANDIN.SEARCH reads without naming a key, as FT.SEARCH does. */
+static int search(void *context, void **words, int count) {
+  return reply_with_text(context, "FOUND");
+}
+
 #ifdef WITH_REDIS_8_12
 static int (*reply_with_array)(void *context, long length);
 static int (*reply_with_number)(void *context, long long number);
@@ -46,5 +51,6 @@ int RedisModule_OnLoad(void *context) {
     add_command(context, writes[i], set_pairs, "write", 1, 1, 1);
   }
 #endif
+  add_command(context, "standin.search", search, "readonly", 0, 0, 0);
   return add_command(context, "standin.mset", set_pairs, "write", 1, -1, 2);
 }

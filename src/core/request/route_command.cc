@@ -6,6 +6,7 @@
 
 #include "core/base/check.h"
 #include "core/base/line_end.h"
+#include "core/base/text.h"
 #include "core/protocol/redis_commands/command_table.h"
 #include "core/protocol/resp/request_parser.h"
 #include "core/protocol/resp/request_writer.h"
@@ -89,7 +90,13 @@ void RouteCommand::compose(const RedisSession& session) {
   bytes_.swap(next_bytes_);
   words_.swap(next_words_);
   show_composed(bytes_, words_);
-  request_.emplace(redis::Request{.command = *redis::resolve(words_).command,
+  // The built-in table lacks a module's command, whose edited request must keep its keys.
+  const redis::Resolution found = redis::resolve(words_);
+  const redis::Command& before = request_ ? request_->command : *found.command;
+  const bool is_extra =
+      found.state != redis::Resolution::State::Known && !words_.empty() &&
+      base::equals_any_case(before.name.substr(0, before.name.find('|')), words_.front());
+  request_.emplace(redis::Request{.command = is_extra ? before : *found.command,
                                   .args = words_,
                                   .arg_count = static_cast<std::uint32_t>(words_.size()),
                                   .bytes = bytes_,

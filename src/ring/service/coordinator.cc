@@ -12,6 +12,7 @@
 #include "core/protocol/memcache/base64.h"
 #include "core/protocol/memcache/token_walker.h"
 #include "core/protocol/redis_commands/command_ids.h"
+#include "core/protocol/redis_commands/learned_commands.h"
 #include "core/request/redis_answers.h"
 #include "proxy/fanout/redis_parts.h"
 #include "proxy/fanout/split_get.h"
@@ -270,7 +271,11 @@ void Coordinator::dispatch(Call& call, const Request& request, const RoutingDeci
       send_by_keys(call, request, decision);
       return;
     case Action::SendHome:
-      quorum_.send_home(call, request, skips_own_store(request));
+      if (redis::needs_all_keys(request.command) && ring().group_count() > 1) {
+        reject_redis(call, redis::kAllKeysError);
+      } else {
+        quorum_.send_home(call, request, skips_own_store(request));
+      }
       return;
     case Action::SendToAll:
       send_to_all(call, request);

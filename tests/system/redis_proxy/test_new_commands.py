@@ -9,6 +9,7 @@ from support.converging_ring import PATIENCE_SECONDS
 from support.kvferry import pool, run
 from support.process import wait_for
 from support.redis import RedisServer, ReplyError
+from support.redis_cluster import RedisCluster
 from support.ring_shapes import LAYOUTS, Shape, ShapedRing
 
 RESTART_SECONDS = 30  # The pool also asks its servers once a minute.
@@ -43,9 +44,76 @@ def test_a_pool_learns_the_new_module_of_restarted_servers(kvferry, redis_server
     for server in servers:
         server.stop()
         cleanup.add(RedisServer(tmp_path, "--loadmodule", module, port=server.port).stop)
-    wait_for(lambda: "unknown_so_far=1" in proxy.log(), RESTART_SECONDS, "the pool learns")
+    wait_for(lambda: "unknown_so_far=2" in proxy.log(), RESTART_SECONDS, "the pool learns")
     wait_for(lambda: isinstance(reply := client.value("STANDIN.MSET", *PAIRS), ReplyError) and "CROSSSLOT" in str(reply),
              PATIENCE_SECONDS, "the pool refuses keys of several servers")
+
+
+@pytest.fixture(name="loaded")
+def fixture_loaded(tmp_path, cleanup, module):
+    """Returns the ports of three servers with the module."""
+    servers = [RedisServer(tmp_path, "--loadmodule", module) for _ in range(3)]
+    for server in servers:
+        cleanup.add(server.stop)
+    return [server.port for server in servers]
+
+
+def wait_learned(client):
+    wait_for(lambda: "CROSSSLOT" in str(client.value("STANDIN.MSET", *PAIRS)), PATIENCE_SECONDS, "the keys are known")
+
+
+def routed(route, ports, **keys):
+    return ("kvferry: {routes: [{protocol: redis, listen: '127.0.0.1:0', default: %s}]}\n" % route
+            + "main: {protocol: redis, hash: murmur, hash_tag: '{}', servers: %s%s}\n"
+            % (["127.0.0.1:%d" % port for port in ports], "".join(", %s: %s" % pair for pair in keys.items())))
+
+
+@pytest.mark.parametrize("route", ["main", "{rename: {child: main, from: '', to: 'app:'}}", "{nearcache: {child: main, ttl: 1h}}",
+                                   "{ttl: {child: main, ttl: 600, mode: max}}"])
+def test_a_route_knows_the_keys_of_a_modules_command(kvferry, redis_wire, loaded, route):
+    client = redis_wire(kvferry(routed(route, loaded)).port())
+    wait_learned(client)
+    for value in (b"1", b"2"):
+        assert client.value("STANDIN.MSET", "{t}a", value, "{t}b", value) == b"OK"
+        assert [client.value("GET", key) for key in ("{t}a", "{t}b")] == [value, value]
+
+
+def test_a_route_reports_the_version_of_its_pools(kvferry, redis_wire, loaded):
+    client = redis_wire(kvferry(routed("main", loaded, emulate="{version: 8.10.0}")).port())
+    assert b"redis_version:8.10.0" in client.value("INFO", "server")
+
+
+def test_a_search_is_refused_where_it_would_see_one_shard(kvferry, redis_wire, loaded):
+    sharded = redis_wire(kvferry(pool("main", loaded, protocol="redis", hash="murmur")).port())
+    wait_learned(sharded)
+    assert "only one shard" in str(sharded.value("STANDIN.SEARCH", "a"))
+    assert "only one shard" in str([sharded.value(*words) for words in (["MULTI"], ["STANDIN.SEARCH", "a"], ["EXEC"])])
+    single = kvferry(pool("main", loaded[:1], protocol="redis"))
+    wait_for(lambda: "learned the commands" in single.log(), PATIENCE_SECONDS, "the pool has asked its server")
+    assert redis_wire(single.port()).value("STANDIN.SEARCH", "a") == b"FOUND"
+
+
+def test_the_searches_in_a_cluster_reach_one_node_which_has_their_cursors(kvferry, redis_wire, tmp_path, module):
+    with RedisCluster(tmp_path, primaries=2, config=["loadmodule %s" % module]) as cluster:
+        client = redis_wire(kvferry(pool("main", cluster.seeds, protocol="redis_cluster")).port())
+
+        def count_searched_nodes():
+            for node in cluster.primaries:
+                node.run("CONFIG", "RESETSTAT")
+            assert [client.value("STANDIN.SEARCH", number) for number in range(10)] == [b"FOUND"] * 10
+            return sum(b"standin.search" in node.run("INFO", "commandstats") for node in cluster.primaries)
+
+        wait_for(lambda: count_searched_nodes() == 1, PATIENCE_SECONDS, "the pool has learned the command")
+
+
+@pytest.mark.parametrize("layout", [pytest.param(name, marks=Shape("redis", name).marks()) for name in LAYOUTS])
+def test_a_ring_serves_a_search_only_if_each_node_has_all_keys(tmp_path, module, layout):
+    with ShapedRing(tmp_path, Shape("managed", layout)) as ring:
+        for node in ring.nodes:
+            node.edit("  managed:", '  managed_config: ["loadmodule %s"]\n  managed:' % module)
+        with ring.start_all().client(ring.nodes[0]) as client:
+            expected = "only one shard" if layout == "several_ranges" else "FOUND"
+            wait_for(lambda: expected in str(client.value("STANDIN.SEARCH")), PATIENCE_SECONDS, expected)
 
 
 @pytest.mark.parametrize("layout", [pytest.param(name, marks=Shape("redis", name).marks()) for name in LAYOUTS])

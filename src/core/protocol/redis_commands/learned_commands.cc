@@ -230,6 +230,7 @@ void classify(CommandEntry& entry) {
     command.merge = merge_of(entry.response_policy, Merge::Concatenated);
   } else {
     command.routing = Routing::Keyless;
+    command.merge = (command.flags & (kReadonly | kWrite)) != 0 ? Merge::Union : Merge::One;
   }
 }
 

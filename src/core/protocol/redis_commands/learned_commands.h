@@ -3,6 +3,7 @@
 //
 //   with keys at known positions    to the shard of the keys, or split if a tip allows it
 //   without keys                    to any shard, or to all if a tip asks for it
+//   ... but reading or writing      only where one server has all keys; see needs_all_keys()
 //   blocking                        blocks at the shard of the keys
 //   admin, pubsub, connection       refused, because they affect one server or a shared connection
 //
@@ -22,5 +23,14 @@ namespace kvferry::redis {
 /// stay unknown. A built-in command is included only if the backend extends its arity.
 /// It appends to `commands`.
 bool read_command_reply(std::string_view reply, std::vector<CommandDefinition>& commands);
+
+/// Whether `command` names no key, but reads or writes keys, as a search does. One shard would
+/// answer with its own part, and no rule merges the parts.
+inline bool needs_all_keys(const Command& command) noexcept {
+  return command.routing == Routing::Keyless && command.merge == Merge::Union;
+}
+inline constexpr std::string_view kAllKeysError =
+    "ERR kvferry: the command names no key, so it would see only one shard; use a single server "
+    "or a Redis Cluster for it";
 
 }  // namespace kvferry::redis

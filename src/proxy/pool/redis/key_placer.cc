@@ -6,6 +6,7 @@
 
 #include "core/protocol/redis_commands/block_requests.h"
 #include "core/protocol/redis_commands/command_errors.h"
+#include "core/protocol/redis_commands/learned_commands.h"
 #include "proxy/placement/key_hash.h"
 
 namespace kvferry::pool {
@@ -99,6 +100,9 @@ std::string_view KeyPlacer::join(const Request& request, call::BlockPlace& place
   }
   if (request.command.routing == Routing::Broadcast && kept_.primaries().size() != 1) {
     return kSeveralServersError;
+  }
+  if (redis::needs_all_keys(request.command) && !is_cluster()) {
+    return redis::kAllKeysError;
   }
   if (!placement.is_stable()) {
     return {};

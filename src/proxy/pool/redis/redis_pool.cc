@@ -6,6 +6,7 @@
 
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/redis_commands/command_names.h"
+#include "core/protocol/redis_commands/learned_commands.h"
 #include "core/protocol/redis_commands/waiting.h"
 #include "core/pubsub/pubsub_replies.h"
 #include "core/request/wait_probe.h"
@@ -254,8 +255,14 @@ void RedisPool::send_keyless(Call& call, const Request& request) {
                           request);
     return;
   }
-  if ((request.command.categories & kScripting) != 0) {
-    // All servers have the same functions, so the first one answers.
+  const bool is_query = redis::needs_all_keys(request.command);
+  if (is_query && !has_one_shard() && !placer_.is_cluster()) {
+    reject(call, redis::kAllKeysError, options());
+    return;
+  }
+  if (is_query || (request.command.categories & kScripting) != 0) {
+    // All servers have the same functions. Any node of a cluster gathers the result of a query, but
+    // only that node knows the query's cursor.
     send_to(first_up(), call, request);
     return;
   }

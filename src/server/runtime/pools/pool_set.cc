@@ -181,6 +181,24 @@ void PoolSet::describe_redis_servers(const std::string& pool, front::RespOptions
   }
 }
 
+void PoolSet::describe_routed_servers(const std::set<std::string>& pools,
+                                      front::RespOptions& options) {
+  std::vector<redis::CommandDefinition> commands;
+  std::vector<std::string> versions;
+  for (const std::string& pool : pools) {
+    front::RespOptions own;
+    if (const auto found = server_infos_.find(pool); found != server_infos_.end()) {
+      found->second->describe(own);
+      commands.append_range(found->second->definitions());
+    }
+    versions.push_back(own.server_version);
+  }
+  options.extra_commands = std::make_shared<const redis::ExtraCommands>(commands_, commands);
+  if (!versions.empty()) {
+    options.server_version = std::ranges::min(versions, {}, parse_server_version);
+  }
+}
+
 std::vector<std::shared_ptr<const pool::PoolSnapshot>> PoolSet::snapshots() const {
   const std::vector<const PoolKeeper*> keepers = all();
   std::vector<std::shared_ptr<const pool::PoolSnapshot>> snapshots;

@@ -12,6 +12,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -68,6 +69,8 @@ class PoolSet {
   void query_redis_servers();
   /// Adds what the servers of `pool` have reported to `options`, if it is a Redis pool.
   void describe_redis_servers(const std::string& pool, front::RespOptions& options) const;
+  /// Gives a listener of routes the commands of all its `pools`, and the lowest of their versions.
+  void describe_routed_servers(const std::set<std::string>& pools, front::RespOptions& options);
 
   std::vector<std::shared_ptr<const pool::PoolSnapshot>> snapshots() const;
   /// Returns the configured pools that have backends. The reference stays valid across reloads.

@@ -374,14 +374,18 @@ void RedisServerInfo::restore_functions(Server& to, std::string_view dump) {
   });
 }
 
-/// Rebuilds the list of commands.
-void RedisServerInfo::refresh() {
+std::vector<redis::CommandDefinition> RedisServerInfo::definitions() const {
   std::vector<redis::CommandDefinition> all = clients_.commands;
   // Later versions come first, because their definitions take precedence.
   for (const auto& [program, commands] : std::views::reverse(learned_)) {
     all.insert(all.end(), commands.begin(), commands.end());
   }
-  commands_ = std::make_shared<const redis::ExtraCommands>(context_.extra_table, all);
+  return all;
+}
+
+/// Rebuilds the list of commands.
+void RedisServerInfo::refresh() {
+  commands_ = std::make_shared<const redis::ExtraCommands>(context_.extra_table, definitions());
 }
 
 }  // namespace kvferry::runtime

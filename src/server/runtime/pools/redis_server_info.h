@@ -78,6 +78,8 @@ class RedisServerInfo {
   void on_failed(const std::string& label);
   /// Fills in the version that clients see, and the servers' additional commands.
   void describe(front::RespOptions& options) const;
+  /// Returns the definitions of those commands, in the order of their precedence.
+  std::vector<redis::CommandDefinition> definitions() const;
 
  private:
   /// A server's version, and the lines of its INFO that name further versions and its modules.

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <future>
 #include <limits>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -190,8 +191,22 @@ void PlanPublisher::publish() {
 void PlanPublisher::describe_backends(ListenerPlan& listener) const {
   const ring::NodeConfig* const node = setup_.ring.config();
   const bool is_ring = node != nullptr && listener.pool == node->name;
-  const std::string pool = is_ring ? node->store_name() : listener.pool;
-  setup_.pools.describe_redis_servers(pool, listener.service.resp);
+  const auto with_servers = [node](const std::string& pool) {
+    return node != nullptr && pool == node->name ? node->store_name() : pool;
+  };
+  const auto& entries = setup_.model.process.routes;
+  if (const auto routes = std::ranges::find(entries, listener.routes, &config::RouteConfig::name);
+      routes != entries.end() && routes->is_redis) {
+    std::set<std::string> pools;
+    route::for_each_route(routes->spec, [&](const route::RouteSpec& each) {
+      if (each.kind == route::RouteKind::Pool) {
+        pools.insert(with_servers(each.pool_name));
+      }
+    });
+    setup_.pools.describe_routed_servers(pools, listener.service.resp);
+  } else {
+    setup_.pools.describe_redis_servers(with_servers(listener.pool), listener.service.resp);
+  }
   const config::PoolConfig* const store =
       node != nullptr ? setup_.model.find_pool(node->store_name()) : nullptr;
   if (store == nullptr) {
