@@ -86,10 +86,11 @@ class MovingWait final : public call::RedisPin {
       return;
     }
     call::Call& call = *std::exchange(call_, nullptr);
-    const redis::Request& request = *command_.ask().request;
-    inner_ = route_.pin(call, request, call::PinUse::Waiting);
+    const redis::Request* const request = command_.ask().request;
+    KVF_CHECK(request != nullptr);
+    inner_ = route_.pin(call, *request, call::PinUse::Waiting);
     if (inner_ != nullptr) {
-      inner_->send(call, request);
+      inner_->send(call, *request);
     }
   }
 

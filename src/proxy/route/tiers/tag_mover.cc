@@ -98,6 +98,28 @@ void TagMover::stop() {
   timer_.cancel();
 }
 
+/// Also sets `listed_server_`, if a wanted tag's server has not been listed yet.
+std::vector<std::pair<TagMover::Tag, std::string>> TagMover::take_due_keys() {
+  std::vector<std::pair<Tag, std::string>> due;
+  TagLists& lists = tag_lists();
+  const std::scoped_lock lock(lists.mutex);
+  for (const Tag& tag : std::exchange(lists.wanted, {})) {
+    const auto found = lists.unmoved.find(tag);
+    if (!lists.listed_servers.contains(tag.server)) {
+      listed_server_ = tag.server;
+    } else if (found != lists.unmoved.end() && found->second.empty()) {
+      lists.unmoved.erase(found);
+    } else if (found != lists.unmoved.end()) {
+      lists.wanted.insert(tag);
+      for (std::size_t i = 0; i < kTagMovesInFlightMax && !found->second.empty(); ++i) {
+        due.emplace_back(tag, std::move(found->second.back()));
+        found->second.pop_back();
+      }
+    }
+  }
+  return due;
+}
+
 void TagMover::step() {
   if (is_stopped_ || !is_idle()) {
     return;
@@ -106,25 +128,7 @@ void TagMover::step() {
     go_on_listing();
     return;
   }
-  std::vector<std::pair<Tag, std::string>> due;
-  {
-    TagLists& lists = tag_lists();
-    const std::scoped_lock lock(lists.mutex);
-    for (const Tag& tag : std::exchange(lists.wanted, {})) {
-      const auto found = lists.unmoved.find(tag);
-      if (!lists.listed_servers.contains(tag.server)) {
-        listed_server_ = tag.server;
-      } else if (found != lists.unmoved.end() && found->second.empty()) {
-        lists.unmoved.erase(found);
-      } else if (found != lists.unmoved.end()) {
-        lists.wanted.insert(tag);
-        for (std::size_t i = 0; i < kTagMovesInFlightMax && !found->second.empty(); ++i) {
-          due.emplace_back(tag, std::move(found->second.back()));
-          found->second.pop_back();
-        }
-      }
-    }
-  }
+  const auto due = take_due_keys();
   if (listed_server_) {
     has_had_work_ = true;
     lister_.rewind({{.pool = &setup_.old_pool, .index = *listed_server_}}, 0);

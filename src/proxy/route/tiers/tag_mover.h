@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "core/net/timer.h"
@@ -72,6 +73,7 @@ class TagMover {
   bool is_idle() const { return in_flight_ == 0 && lister_.is_idle(); }
 
  private:
+  std::vector<std::pair<Tag, std::string>> take_due_keys();
   void step();
   void go_on_listing();
   bool note_key(std::string_view key);

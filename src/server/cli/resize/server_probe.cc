@@ -147,7 +147,7 @@ base::Result<std::string> ServerProbe::dump(const std::string& marker) {
 
 base::Result<std::string> ServerProbe::try_to_restore(const std::string& marker,
                                                       const std::string& payload) {
-  const auto reply = call({"RESTORE", marker, kProbeKeyMillis, payload, "REPLACE"});
+  auto reply = call({"RESTORE", marker, kProbeKeyMillis, payload, "REPLACE"});
   if (!reply) {
     return reply;
   }

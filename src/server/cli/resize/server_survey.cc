@@ -182,12 +182,14 @@ base::Result<void> ServerSurveyor::try_keys(std::map<std::string, Watched>& watc
       if (!refusal) {
         return error_of_server(one.server, refusal.error());
       }
+      if (refusal->empty()) {
+        continue;
+      }
       for (const std::string& writer : format.writers) {
-        if (!refusal->empty() && writer != identity) {
-          one.found.unreadable[writer] = *refusal;
-        }
+        one.found.unreadable[writer] = *refusal;
       }
     }
+    one.found.unreadable.erase(identity);
   }
   return {};
 }
