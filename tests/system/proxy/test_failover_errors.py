@@ -49,7 +49,8 @@ def test_an_error_route_is_a_reason_to_fail_over(kvferry, redis_server, redis_wi
     route = "{failover: {children: [{commands: {set: {error: {text: closed}}, get: a}}, b]}}"
     client = redis_wire(kvferry(config(route, "redis", first.port, second.port)).port())
     assert [client.value("SET", key, "1") for key in "xyz"] == [b"OK"] * 3
-    assert redis_wire(second.port).value("GET", "z") == b"1"
+    # The keys belong to the first pool, which is well, so the proxy may have swept them from the second already.
+    assert b"cmdstat_set:calls=3," in redis_wire(second.port).value("INFO", "commandstats")
 
 
 def test_only_reads_go_on_above_a_rate_limit(kvferry, redis_server, redis_wire):
