@@ -3,9 +3,9 @@
 #include <string_view>
 
 #include "core/base/check.h"
+#include "core/call/remote_failure.h"
 #include "core/protocol/redis_commands/command_ids.h"
 #include "core/protocol/resp/integer.h"
-#include "core/request/remote_failure.h"
 #include "core/request/route_reply.h"
 
 namespace kvferry::request {
@@ -111,7 +111,8 @@ void RouteReply::classify_redis(const redis::Command& command) {
   is_ok_ = type != '-' && type != '!';
   if (!is_ok_) {
     type_ = AnswerType::Error;
-    code_ = failure_ || remote_failure_of(bytes_) ? AnswerCode::ServerError : AnswerCode::Error;
+    code_ =
+        failure_ || call::remote_failure_of(bytes_) ? AnswerCode::ServerError : AnswerCode::Error;
     return;
   }
   if (is_miss(bytes_, command)) {

@@ -3,12 +3,12 @@
 #include <type_traits>
 #include <utility>
 
+#include "core/call/remote_failure.h"
 #include "core/protocol/memcache/effect.h"
 #include "core/protocol/redis_commands/effect.h"
 #include "core/protocol/redis_commands/key_places.h"
 #include "core/protocol/redis_commands/request.h"
 #include "core/request/redis_command_or_block.h"
-#include "core/request/remote_failure.h"
 #include "ring/stores/scripts/script_guard.h"
 #include "store/script/ring_form.h"
 
@@ -119,8 +119,7 @@ call::Flow OwnStoreTarget::on_reply(call::Call& call, const call::ReplyPart& par
   if (part.is_last && (part.failure || memcache::is_error(part.code))) [[unlikely]] {
     // The store may itself be a kvferry proxy that has lost its backend, so also look for an outage
     // in the text of the error reply.
-    const call::Failure failure =
-        part.failure ? part.failure : request::remote_failure_of(part.bytes);
+    const call::Failure failure = part.failure ? part.failure : call::remote_failure_of(part.bytes);
     if (is_store_outage(failure, is_redis_)) {
       return fail_call(call, text_of(Failure::NoStore), failure, is_redis_);
     }

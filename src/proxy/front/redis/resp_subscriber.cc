@@ -4,11 +4,11 @@
 #include <array>
 #include <utility>
 
+#include "core/call/remote_failure.h"
 #include "core/call/target.h"
 #include "core/protocol/resp/glob.h"
 #include "core/protocol/resp/reply_cursor.h"
 #include "core/protocol/resp/request_writer.h"
-#include "core/request/remote_failure.h"
 #include "proxy/front/redis/resp_connection.h"
 
 namespace kvferry::front {
@@ -308,7 +308,7 @@ void RespSubscriber::on_subscribed(std::string_view error) {
   // Subscriptions that succeeded before a hub refused stay in force, so they are confirmed.
   std::string text = std::exchange(joined_, {});
   // Libraries repeat a subscription after a lost connection, but never after an error.
-  const call::FailureKind cause = request::remote_failure_of(error).kind;
+  const call::FailureKind cause = call::remote_failure_of(error).kind;
   const bool is_outage = cause == call::FailureKind::Down || cause == call::FailureKind::Timeout;
   text.append(is_outage ? "" : error);
   if (session_.is_open() && !text.empty()) {

@@ -1,9 +1,8 @@
-#include "core/request/remote_failure.h"
+#include "core/call/remote_failure.h"
 
-namespace kvferry::request {
+namespace kvferry::call {
 
-call::Failure remote_failure_of(std::string_view reply) noexcept {
-  using call::FailureKind;
+Failure remote_failure_of(std::string_view reply) noexcept {
   constexpr std::string_view kMarker = " kvferry: ";
   // A multi-key command that failed on some shards quotes the first shard's error after this.
   constexpr std::string_view kCause = "; first failure: ";
@@ -24,13 +23,12 @@ call::Failure remote_failure_of(std::string_view reply) noexcept {
     return cause.starts_with(wanted) && cause.substr(wanted.size()).starts_with(kMarker);
   };
   if (has_code("UNAVAIL") || has_code("SERVER_ERROR")) {
-    return call::outcome_unknown(FailureKind::Down);
+    return outcome_unknown(FailureKind::Down);
   }
   if (has_code("TIMEOUT")) {
-    return call::outcome_unknown(FailureKind::Timeout);
+    return outcome_unknown(FailureKind::Timeout);
   }
-  return call::outcome_unknown(has_code("OVERLOAD") ? FailureKind::Overload
-                                                    : FailureKind::Rejected);
+  return outcome_unknown(has_code("OVERLOAD") ? FailureKind::Overload : FailureKind::Rejected);
 }
 
-}  // namespace kvferry::request
+}  // namespace kvferry::call

@@ -2,17 +2,17 @@
 //
 // Within one process a failure travels as call::Failure. Between processes only the error reply
 // carries it, in the form `CODE kvferry: message`. The code and the marker are a wire format; the
-// message is free text.
+// message is free text. The refusal of a subscription travels as such a reply too.
 #pragma once
 
 #include <string_view>
 
 #include "core/call/failure.h"
 
-namespace kvferry::request {
+namespace kvferry::call {
 
 /// Returns the failure that the error `reply` reports, or none if kvferry did not write the reply.
 /// The request is always taken to have possibly run.
-call::Failure remote_failure_of(std::string_view reply) noexcept;
+Failure remote_failure_of(std::string_view reply) noexcept;
 
-}  // namespace kvferry::request
+}  // namespace kvferry::call

@@ -1,13 +1,11 @@
-#include "core/request/remote_failure.h"
+#include "core/call/remote_failure.h"
 
 #include <utility>
 
 #include <gtest/gtest.h>
 
-namespace kvferry::request::remote_failure_test {
+namespace kvferry::call::remote_failure_test {
 namespace {
-
-using call::FailureKind;
 
 TEST(RemoteFailure, IsReadFromTheCodeWhateverTheMessageSays) {
   const std::pair<std::string_view, FailureKind> cases[] = {
@@ -20,7 +18,7 @@ TEST(RemoteFailure, IsReadFromTheCodeWhateverTheMessageSays) {
       {"-PARTIAL kvferry: 1 of 2; first failure: READONLY no\r\n", FailureKind::Rejected},
       {"-PARTIAL kvferry: 1 of 2\r\n", FailureKind::Rejected}};
   for (const auto& [reply, kind] : cases) {
-    EXPECT_EQ(remote_failure_of(reply), call::outcome_unknown(kind)) << reply;
+    EXPECT_EQ(remote_failure_of(reply), outcome_unknown(kind)) << reply;
   }
 }
 
@@ -33,4 +31,4 @@ TEST(RemoteFailure, IsAbsentFromTheErrorsOfOtherServers) {
 }
 
 }  // namespace
-}  // namespace kvferry::request::remote_failure_test
+}  // namespace kvferry::call::remote_failure_test
