@@ -127,7 +127,7 @@ def test_a_running_ring_gets_tls_without_a_clients_error(reader, store):
 @needs_release()
 def test_a_ring_of_the_earlier_release_gets_tls_and_can_still_go_back(reader):
     reader.site.install_package(OLD_BINARY)
-    start_ring(reader, "")
+    start_ring(reader, "--open --passwords")
     before = [installed(reader, host) for host in HOSTS]
     reader.site.install_package(program())
     reader.type("kvferry-deploy --restart ring")

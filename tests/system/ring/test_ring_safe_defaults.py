@@ -208,11 +208,11 @@ def test_two_sites_whose_files_say_nothing_are_upgraded_under_load_and_go_back(t
 
 
 @needs_release()
-def test_a_ring_whose_files_imply_convergence_gets_it_with_its_last_upgraded_node(tmp_path):
+def test_a_ring_whose_files_imply_convergence_upgrades_node_by_node(tmp_path):
     with FaultyRing(tmp_path, engine_in_turn(1), kind="durable-redis", **UNDECIDED) as ring:
         for node in ring.nodes:
             start_old(ring, node)
-        ring.wait_connected()
+        ring.wait_healthy()
         written = ring.fill(ring.nodes[0], 20, "old:")
         for node in ring.nodes:
             replace_under_load(ring, node, ring.start, written)
